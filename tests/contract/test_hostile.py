@@ -108,11 +108,12 @@ def parse(text: str) -> Samples:
 
 
 def least_polls(text: str) -> Mapping[str, float]:
-    """Return the number of polls of the least polled source of each agent, except members."""
+    """Return the number of polls of ``health`` or ``self`` of each agent, whichever is lower."""
+    # Other sources depend on role and rank: a server may be polled for the nodes once, until a peer takes over.
     least: dict[str, float] = {}
     for family in parse_text(text):
         for sample in family.samples:
-            if sample.name == "nomad_exporter_polls_total" and sample.labels["source"] != "members":
+            if sample.name == "nomad_exporter_polls_total" and sample.labels["source"] in ("health", "self"):
                 agent = sample.labels["agent"]
                 least[agent] = min(sample.value, least.get(agent, sample.value))
     return least

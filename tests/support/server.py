@@ -99,11 +99,17 @@ def running_server(path: str, write_seconds: float = 0.2, web_file: Path | None 
     arguments = [path, str(write_seconds), *([str(web_file)] if web_file else [])]
     process = subprocess.Popen([sys.executable, "-c", PROGRAM, *arguments], stdout=subprocess.PIPE, text=True)
     with process:
-        assert process.stdout
-        running = RunningServer(process, process.stdout, path, int(process.stdout.readline()))
-        body(running.connect())
-        yield running
-        process.kill()
+        try:
+            assert process.stdout
+            running = RunningServer(process, process.stdout, path, int(process.stdout.readline()))
+            # Read until the server has closed the connection, so that it is not among the open files.
+            with socket.create_connection(("127.0.0.1", running.port), PATIENCE) as first:
+                first.sendall(b"GET / HTTP/1.1\r\nConnection: close\r\n\r\n")
+                while first.recv(1000):
+                    pass
+            yield running
+        finally:
+            process.kill()  # Else a failed test would wait for the process without end.
 
 
 def body(connection: http.client.HTTPConnection) -> bytes:
