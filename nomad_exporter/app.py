@@ -28,6 +28,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.nomad.transport import Transport, find_transport
 from nomad_exporter.open_files import needed_files, raise_file_limit, share_files
 from nomad_exporter.polling.poller import JobOutcome, Poller, PollGroup
@@ -35,13 +36,12 @@ from nomad_exporter.polling.replication import REPLICATION_SECONDS
 from nomad_exporter.polling.schedule import Schedule
 from nomad_exporter.polling.store import Store
 from nomad_exporter.polling.timetable import PollJob, Timetable
-from nomad_exporter.polling.tokens import Tokens
 from nomad_exporter.polling.workers import Workers
 from nomad_exporter.reloads import Reloads
 from nomad_exporter.server.guard import WebConfig
 from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, notifier, reloading
 from nomad_exporter.server.uvicorn import Listener, serve
-from nomad_exporter.verdicts.changes import Known
+from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.verdicts.verdict import shorten
 from nomad_exporter.web.site import ReloadError, Site
 
@@ -252,9 +252,9 @@ class Exporter:
     def _wants(self, agent: Agent, source: Source[Any], group: PollGroup) -> bool:
         return self._poller.wants(agent, source, group)
 
-    def _update(self, known: Known, now: Instant) -> Known:
+    def _update(self, known: FleetState, now: Instant) -> FleetState:
         fleet = [entry.snapshot for entry in self._store.entries()]
-        return known.after(fleet, self._store.polled_clusters, now, self.site.thresholds)
+        return next_state(known, fleet, self._store.polled_clusters, now, self.site.thresholds)
 
     def _site(self, config: Config) -> Site:
         reload = self._reloads.request if config.enable_lifecycle else None

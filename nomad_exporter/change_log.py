@@ -16,9 +16,8 @@ from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.line_limits import LineGroups, LineLimits
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.polling.events import EVENTS
-from nomad_exporter.polling.transitions import Change
-from nomad_exporter.verdicts.changes import DatedLine, Known, Line, changes
+from nomad_exporter.polling.transitions import EVENTS, Change
+from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes
 
 CHECK_SECONDS = 1.0
 """How often verdicts are evaluated for the log."""
@@ -38,10 +37,10 @@ class ChangeLog:
     ``update`` returns what is known of all agents and clusters at an instant, given what was known before.
     """
 
-    def __init__(self, clock: Clock, update: Callable[[Known, Instant], Known]) -> None:
+    def __init__(self, clock: Clock, update: Callable[[FleetState, Instant], FleetState]) -> None:
         self._clock, self._update = clock, update
         self._lock, self._limits, self._groups = threading.Lock(), LineLimits(), LineGroups()
-        self._known = Known()
+        self._known = FleetState()
         self._recent: deque[DatedLine] = deque(maxlen=MAX_RECENT)
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="change-log", daemon=True)
@@ -66,7 +65,7 @@ class ChangeLog:
         with self._lock:
             return [*self._recent]
 
-    def known(self) -> Known:
+    def known(self) -> FleetState:
         """Return what was known of all agents and clusters at the newest check."""
         return self._known
 

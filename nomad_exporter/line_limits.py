@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from nomad_exporter.polling.events import EVENTS, Event, LineKind
+from nomad_exporter.polling.transitions import EVENTS, Event, LineKind
 from nomad_exporter.verdicts.changes import Line, name_agents
 
 MAX_EQUAL_LINES = 5

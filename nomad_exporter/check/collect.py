@@ -1,12 +1,14 @@
-"""Polling of all agents once, at the same time and within a deadline."""
+"""The polls of a check: all agents at the same time, within one deadline."""
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Collection, Iterable, Mapping
+import time
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial, reduce
+from functools import cache, partial, reduce
 from math import ceil
 from pathlib import Path
 from queue import Empty, SimpleQueue
@@ -14,22 +16,42 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.clock import Clock, Instant, now
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
+from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.polling.poller import Wire, poll, sources_to_poll
-from nomad_exporter.polling.snapshot import Reading, Snapshot
+from nomad_exporter.polling.replication import REPLICATION_SECONDS
+from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.polling.transitions import apply
 
 MAX_THREADS = 1000
 
-# A thread that takes longer than this past its deadline is stuck in name resolution, which has no timeout.
 GRACE_SECONDS = 0.1
+"""How long a thread may take past the deadline to record its reading."""
 
 NOT_POLLED = Failure(FailureReason.INTERNAL, "not polled: the time of the check was used up by other agents")
 """The failure of a poll that did not begin."""
+
+Connect = Callable[[Agent], Wire]
+"""Returns the wire to an agent."""
+
+
+def poll_agents(
+    agents: Iterable[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float
+) -> Sequence[Snapshot]:
+    """Poll the ``agents`` within ``seconds``, and of the ``configured`` ones those that the answers depend on."""
+    credentials, network, deadline = SharedCredentials(), Network(), now() + seconds
+    connect = cache(lambda agent: Transport(agent, credentials, network))
+    fleet = collect({agent: connect(agent) for agent in agents}, sources, now, seconds)
+    fleet = identify(fleet, connect, now, deadline)
+    fleet += poll_leaders(fleet, configured, connect, now, deadline)
+    return poll_again(fleet, connect, now, time.sleep, deadline)
 
 
 def collect(
@@ -52,9 +74,7 @@ def collect(
     return [polls.snapshot_after(began, seconds) for polls in agents.values()]
 
 
-def identify(
-    fleet: Iterable[Snapshot], connect: Callable[[Agent], Wire], clock: Clock, deadline: Instant
-) -> list[Snapshot]:
+def identify(fleet: Iterable[Snapshot], connect: Connect, clock: Clock, deadline: Instant) -> list[Snapshot]:
     """Return the fleet after a poll of ``self`` of each agent that has no health endpoint.
 
     Nomad before 0.7 has none, and neither has another service.
@@ -99,7 +119,8 @@ class _AgentPolls:
     def snapshot_after(self, began: Instant, seconds: float) -> Snapshot:
         """Return the snapshot after a timeout of ``seconds``; a source of ``first`` without a reading has failed."""
         with self._lock:
-            failures = {source: _timeout(seconds) if source in self._claimed else NOT_POLLED for source in self.first}
+            timeout = Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
+            failures = {source: timeout if source in self._claimed else NOT_POLLED for source in self.first}
             missed = {source: Reading(source, failure, began, seconds) for source, failure in failures.items()}
             return self._snapshot({**missed, **self._readings})
 
@@ -162,5 +183,73 @@ def _run_queued(queue: SimpleQueue[Callable[[], None]]) -> None:
             queue.get_nowait()()
 
 
-def _timeout(seconds: float) -> Failure:
-    return Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
+# Replication. After one answer, a server that stores nothing looks like one that follows a busy leader, so a server
+# that seems behind is polled again.
+
+
+LEADER_SECONDS = 1.0
+"""The time to find the leader of a server among the other agents of the configuration."""
+
+ANY_HOST = ""
+"""The place of all servers of a cluster."""
+
+
+def poll_leaders(
+    fleet: Sequence[Snapshot], agents: Iterable[Agent], connect: Connect, clock: Clock, deadline: Instant
+) -> list[Snapshot]:
+    """Poll those of the ``agents`` that may be the leader of a server of the ``fleet``, and return their snapshots.
+
+    Nobody is polled if every leader is in the fleet.
+    """
+    led, polled = {leader.leadership for leader in fleet if leader.is_leader}, {snapshot.agent for snapshot in fleet}
+    missing = {snapshot.leadership for snapshot in fleet if snapshot.leadership} - led
+    candidates = _find_candidates(missing, (agent for agent in agents if agent not in polled)) if missing else set()
+    seconds = min(LEADER_SECONDS, deadline.since(clock()) - REPLICATION_SECONDS)
+    return collect({agent: connect(agent) for agent in candidates}, (SELF,), clock, seconds) if seconds > 0 else []
+
+
+def _find_candidates(missing: Iterable[Leadership], agents: Iterable[Agent]) -> set[Agent]:
+    """Return the agents at the hosts of these leaders; for a host without one, all possible servers of the cluster."""
+    places: dict[tuple[str, str], list[Agent]] = defaultdict(list)
+    for agent in agents:
+        if not agent.is_client:
+            places[agent.cluster, agent.address.host].append(agent)
+            places[agent.cluster, ANY_HOST].append(agent)
+    hosts = {(cluster, address.rpartition(":")[0].strip("[]")) for cluster, address in missing}
+    chosen = {place if place in places else (place[0], ANY_HOST) for place in hosts}
+    return {agent for place in chosen for agent in places.get(place, ())}
+
+
+def poll_again(
+    fleet: Sequence[Snapshot],
+    connect: Connect,
+    clock: Clock,
+    sleep: Callable[[float], object],
+    deadline: Instant,
+) -> Sequence[Snapshot]:
+    """Return the fleet after a second poll of each server that seems behind its leader, if there is time for it."""
+    leaders = {snapshot.leadership: snapshot for snapshot in fleet if snapshot.is_leader}
+    pairs = [(server, leaders[server.leadership]) for server in fleet if server.leadership in leaders]
+    behind = {server.agent: leader for server, leader in pairs if server.replication.seems_behind(leader.replication)}
+    answers = [answered for leader in behind.values() if (answered := leader[SELF].answered)]
+    if not answers:
+        return fleet
+    # From then on, even the follower of a busy leader has what the leader had committed at its answer.
+    due = max(answers, key=lambda at: at.monotonic) + REPLICATION_SECONDS
+    if deadline.since(due) <= 0:
+        return fleet
+    sleep(max(0.0, due.since(clock())))
+    polled = collect({agent: connect(agent) for agent in behind}, (SELF,), clock, deadline.since(clock()))
+    again = {snapshot.agent: snapshot for snapshot in polled}
+    return [_update(each, again[each.agent], behind[each.agent]) if each.agent in again else each for each in fleet]
+
+
+def _update(before: Snapshot, again: Snapshot, leader: Snapshot) -> Snapshot:
+    """Return the snapshot of a server after its second poll, compared with the first answer of its leader."""
+    reading = again[SELF].last
+    if reading is None:
+        return before
+    answer = reading.outcome
+    committed = leader.committed_before(reading.began, answer) if isinstance(answer, AgentSelf) else None
+    after, _ = apply(before, reading, committed)
+    return after

@@ -12,8 +12,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -38,12 +37,8 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.verdict import list_known
 
-if TYPE_CHECKING:
-    from nomad_exporter.nomad.sources import Source
-    from nomad_exporter.polling.snapshot import Snapshot
-
 UNKNOWN = 3
-"""Exit code of an error, as in ``lines.State``; any other would be read as the result of the check."""
+"""Exit code of an error, as in ``CheckState``; any other would be read as the result of the check."""
 
 QUESTIONS = (*map(str, Question), "health")
 MAX_TIMEOUT = 60.0
@@ -162,32 +157,34 @@ def _check(
     as_json: bool,
     **_: Any,
 ) -> int:
-    raw = _for_single_poll(from_context(context))
+    raw = from_context(context)
+    raw = replace(raw, values={**raw.values, **_SINGLE_POLL}, defaults=raw.defaults - _SINGLE_POLL.keys())
     file = read_file(raw)
     config = load_config(raw, socket.gethostname(), lambda agent: agent.name, file)
     print_warnings(config.warnings)
     _require_known(names, config.agents)
     names = frozenset(names)
 
-    from nomad_exporter.check import findings
+    from nomad_exporter.check import reports
+    from nomad_exporter.check.collect import poll_agents
     from nomad_exporter.check.wait import wait
-    from nomad_exporter.verdicts.finding import format_lines
+    from nomad_exporter.verdicts.output import format_lines
 
     seconds = _polling_seconds(check_timeout or config.poll.timeout, time.process_time())
     agents = [agent for agent in config.agents if question == Question.QUORUM or not names or agent.name in names]
-    sources = findings.required_sources(question, config.thresholds)
+    sources = reports.required_sources(question, config.thresholds)
 
-    def attempt(limit: float) -> findings.Result:
-        fleet = _poll_agents(agents, config.agents, sources, min(seconds, limit))
-        return findings.check(question, fleet, names, clock.now(), config.thresholds)
+    def attempt(limit: float) -> reports.Result:
+        fleet = poll_agents(agents, config.agents, sources, min(seconds, limit))
+        return reports.check(question, fleet, names, clock.now(), config.thresholds)
 
     if wait_seconds is None:
         result = attempt(seconds)
     else:
         _check_credentials(raw, file, config, agents)
         result = wait(attempt, clock.now, time.sleep, wait_seconds)
-    result = findings.downgrade_critical(result) if warn else result
-    _print(findings.format_json(question, result) if as_json else format_lines(question, result.findings))
+    result = reports.downgrade_critical(result) if warn else result
+    _print(reports.format_json(question, result) if as_json else format_lines(question, result.reports))
     return result.state
 
 
@@ -202,10 +199,6 @@ def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Ite
         raise locate(error, raw, file) from None
 
 
-def _for_single_poll(raw: RawSettings) -> RawSettings:
-    return replace(raw, values={**raw.values, **_SINGLE_POLL}, defaults=raw.defaults - _SINGLE_POLL.keys())
-
-
 def _require_known(names: Iterable[str], agents: Sequence[Agent]) -> None:
     known = {agent.name: agent for agent in agents}
     unknown = next((name for name in names if name not in known), None)
@@ -216,24 +209,6 @@ def _require_known(names: Iterable[str], agents: Sequence[Agent]) -> None:
 def _polling_seconds(timeout: float, elapsed: float) -> float:
     """Return how much of ``timeout`` is left for polling after a start of ``elapsed`` seconds; at least half of it."""
     return max(0.01, round(max(timeout - elapsed - _RESERVED_SECONDS, timeout / 2), 2))
-
-
-def _poll_agents(
-    agents: Iterable[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float
-) -> Sequence[Snapshot]:
-    """Poll the ``agents`` within ``seconds``, and of the ``configured`` ones those that the answers depend on."""
-    from nomad_exporter.check.collect import collect, identify
-    from nomad_exporter.check.replication import poll_again, poll_leaders
-    from nomad_exporter.nomad.credentials import SharedCredentials
-    from nomad_exporter.nomad.sockets import Network
-    from nomad_exporter.nomad.transport import Transport
-
-    credentials, network, deadline = SharedCredentials(), Network(), clock.now() + seconds
-    connect = cache(lambda agent: Transport(agent, credentials, network))
-    fleet = collect({agent: connect(agent) for agent in agents}, sources, clock.now, seconds)
-    fleet = identify(fleet, connect, clock.now, deadline)
-    fleet += poll_leaders(fleet, configured, connect, clock.now, deadline)
-    return poll_again(fleet, connect, clock.now, time.sleep, deadline)
 
 
 def _print(text: str) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from nomad_exporter.check.findings import Result
+from nomad_exporter.check.reports import Result
 from nomad_exporter.clock import Clock
-from nomad_exporter.verdicts.finding import State
+from nomad_exporter.verdicts.report import CheckState
 
 PAUSE_SECONDS = 1.0
 """How long after the begin of an attempt the next one begins, if the first has ended by then."""
@@ -30,9 +30,9 @@ def wait(attempt: Callable[[float], Result], clock: Clock, sleep: Callable[[floa
         began = clock()
         result = attempt(max(MIN_ATTEMPT_SECONDS, end.since(began)))
         now = clock()
-        unknown_since = (unknown_since or began) if result.state is State.UNKNOWN else None
+        unknown_since = (unknown_since or began) if result.state is CheckState.UNKNOWN else None
         is_hopeless = unknown_since is not None and now.since(unknown_since) >= UNKNOWN_SECONDS
         pause = max(0.0, PAUSE_SECONDS - now.since(began))
-        if result.state is State.OK or is_hopeless or end.since(now) <= pause:
+        if result.state is CheckState.OK or is_hopeless or end.since(now) <= pause:
             return result
         sleep(pause)

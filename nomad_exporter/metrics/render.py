@@ -29,9 +29,8 @@ from nomad_exporter.metrics.family import (
 )
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.nodes import Node
 from nomad_exporter.nomad.sources import NODES, Source
-from nomad_exporter.nomad.sources.nodes import NODES_LIMIT
+from nomad_exporter.nomad.sources.nodes import NODES_LIMIT, Node
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.budget import Budget
 from nomad_exporter.polling.history import History

@@ -14,6 +14,9 @@ Scheme = Literal["http", "https", "unix"]
 DEFAULT_CLUSTER = "default"
 """Value of the label ``nomad_cluster`` if no cluster is configured."""
 
+RECOVERY_ANSWERS = 20
+"""The number of answers in a row with one ID after which an address counts as that of one agent again."""
+
 
 @dataclass(frozen=True, slots=True)
 class Secret:

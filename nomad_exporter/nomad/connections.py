@@ -14,7 +14,7 @@ from requests import PreparedRequest
 from requests.adapters import HTTPAdapter
 
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.exchange import Dropped, Limits, Response, exchange, format_request
+from nomad_exporter.nomad.exchange import Dropped, Exchanged, Limits, exchange, format_request
 from nomad_exporter.nomad.proxies import connect_to_proxy, open_tunnel
 from nomad_exporter.nomad.sockets import Network, connect, remaining, resolve
 from nomad_exporter.nomad.tls import Certificates, Trust, not_after, unverified_context
@@ -44,7 +44,7 @@ class Connections(HTTPAdapter):
         """Do nothing: these connections are in place of the pools of urllib3."""
 
     def send(self, request: PreparedRequest, *_: Any, timeout: Any = None, **__: Any) -> Any:
-        """Send a request within the ``Limits`` that are its timeout, and return the complete ``Response``.
+        """Send a request within the ``Limits`` that are its timeout, and return the complete ``Exchanged``.
 
         If the agent has closed a connection that is used again, the request is sent once more.
         """
@@ -71,7 +71,7 @@ class Connections(HTTPAdapter):
         is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
         return url if is_for_proxy else "/" + url.split("/", 3)[3]
 
-    def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> Response:
+    def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> Exchanged:
         try:
             response = exchange(kept.sock, message, limits, self._network.waiting)
         except BaseException:

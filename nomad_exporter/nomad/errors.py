@@ -62,7 +62,8 @@ def classify(error: BaseException, seconds: float) -> Failure:
     """
     for link in _chain(error):
         if getattr(link, "errno", None) in EXHAUSTED or str(link) == _NO_THREAD:
-            return Failure(FailureReason.INTERNAL, f"the exporter lacks resources: {_cause(link)}")
+            cause = link.strerror or str(link) if isinstance(link, OSError) else str(link)
+            return Failure(FailureReason.INTERNAL, f"the exporter lacks resources: {cause}")
         for kind, reason, detail in FAILURES:
             if isinstance(link, kind):
                 text = _format_detail(detail, link, seconds)
@@ -78,10 +79,6 @@ def classify(error: BaseException, seconds: float) -> Failure:
             return Failure(FailureReason.UNREACHABLE, detail)
     _log.debug("unclassified exception", exc_info=error)
     return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
-
-
-def _cause(error: BaseException) -> str:
-    return error.strerror or str(error) if isinstance(error, OSError) else str(error)
 
 
 def is_certificate_refused(error: BaseException) -> bool:

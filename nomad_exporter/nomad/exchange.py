@@ -52,7 +52,7 @@ class Limits:
 
 
 @dataclass(frozen=True, slots=True)
-class Response:
+class Exchanged:
     """A complete response, with names as in requests. If ``is_reusable``, the connection can be used again.
 
     The names in ``headers`` are in lower case.
@@ -70,7 +70,7 @@ def format_request(method: str, target: str, headers: Mapping[str, str]) -> byte
     return "\r\n".join(lines).encode("latin-1")
 
 
-def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiting = nullcontext) -> Response:
+def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiting = nullcontext) -> Exchanged:
     """Send ``request`` and return the response, after CONNECT without its body.
 
     Raises TimeoutError, TooManyBytes, InvalidResponse, and OSError if the connection breaks: Dropped if that is before
@@ -87,7 +87,7 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
         raise Dropped from None
     finally:
         reader.close()
-    return Response(reader.status, bytes(reader.body), reader.is_reusable, reader.headers)
+    return Exchanged(reader.status, bytes(reader.body), reader.is_reusable, reader.headers)
 
 
 def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Waiting) -> None:
@@ -119,7 +119,9 @@ class _Reader:
     def feed(self, data: bytes) -> None:
         """Read the next part of the response; no bytes are the end of the connection."""
         if not data:
-            self._end_connection()
+            if self._has_length:
+                raise ConnectionResetError
+            self.on_message_complete()
             return
         self.received += len(data)
         try:
@@ -138,11 +140,6 @@ class _Reader:
             raise InvalidResponse("response has too many headers")
         if self.headers.get(b"content-encoding", b"identity").lower() != b"identity":
             raise InvalidResponse("response has an unsupported Content-Encoding")
-
-    def _end_connection(self) -> None:
-        if self._has_length:
-            raise ConnectionResetError
-        self.on_message_complete()
 
     def on_message_begin(self) -> None:
         # Also after a response 100 (Continue), and for bytes that follow the response.

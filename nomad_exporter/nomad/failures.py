@@ -89,24 +89,24 @@ class Failure:
         return self.reason in OWN or self.is_client_certificate
 
     @property
-    def is_unresponsive(self) -> bool:
+    def counts_against_life(self) -> bool:
         """Whether the agent was polled and did not respond."""
         return self.reason in UNRESPONSIVE and not self.has_partial_response
 
     @property
-    def is_silent(self) -> bool:
+    def counts_as_lost_voter(self) -> bool:
         """Whether a voter whose poll failed so counts as lost: no response, or no route to the agent."""
         # Unlike the live verdict, which restarts the agent, this errs on the side of the loss.
-        return self.is_unresponsive or (self.reason is FailureReason.UNREACHABLE and not self.has_partial_response)
+        return self.counts_against_life or (self.reason is FailureReason.UNREACHABLE and not self.has_partial_response)
 
     @property
-    def is_refused(self) -> bool:
+    def may_mean_restart(self) -> bool:
         """Whether nothing accepted a connection at the agent's address, as far as a gateway in front of it shows."""
         has_no_connection = self.reason is FailureReason.GATEWAY and self.status in CONNECTION_FAILED
         return self.reason is FailureReason.REFUSED or has_no_connection
 
     @property
-    def is_responsive(self) -> bool:
+    def proves_life(self) -> bool:
         """Whether Nomad responded, at least in part."""
         return self.has_partial_response or (self.reason in RESPONSIVE and not self.has_foreign_body)
 
@@ -118,7 +118,7 @@ class Failure:
     @property
     def is_inconclusive(self) -> bool:
         """Whether the poll shows neither a response nor the lack of one, as after a failed name resolution."""
-        return not (self.is_responsive or self.is_unresponsive or self.is_foreign)
+        return not (self.proves_life or self.counts_against_life or self.is_foreign)
 
     def __str__(self) -> str:
         return f"{self.reason}: {self.detail}"

@@ -118,6 +118,9 @@ class Members:
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
 
+    is_partial: bool = False
+    """Whether a listed member was left out, as it is invalid or beyond the limit."""
+
 
 @dataclass(frozen=True, slots=True)
 class Check:

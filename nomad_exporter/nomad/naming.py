@@ -15,11 +15,10 @@ from nomad_exporter import clock
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.failures import Failure
-from nomad_exporter.nomad.lenient import ERRORS, LenientDecoder
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import MIB, SELF, Reply
-from nomad_exporter.nomad.sources.source import Send
+from nomad_exporter.nomad.sources.source import ERRORS, LenientDecoder, Send
 from nomad_exporter.nomad.transport import Transport
 
 SECONDS = 2.0

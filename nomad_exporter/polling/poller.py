@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import replace
 from enum import Enum
 from typing import Any, Protocol
 
@@ -13,12 +14,13 @@ from nomad_exporter.clock import Clock
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.naming import request_name
 from nomad_exporter.nomad.sources import SELF, A, Reply, Source
+from nomad_exporter.nomad.sources.source import Send
 from nomad_exporter.nomad.tls import Certificates
-from nomad_exporter.polling.node_names import with_node_name
-from nomad_exporter.polling.snapshot import Reading, Snapshot
+from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.polling.snapshot import NodeName, Reading, Snapshot
 from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.tokens import Tokens
 from nomad_exporter.polling.transitions import Change
 
 _log = logs.get_logger(__name__)
@@ -145,7 +147,10 @@ class Poller:
         if source is SELF:
             for behind in self._store.find_behind(agent):
                 self._on_behind(behind)
-        return JobOutcome.HUNG if self._has_hung(reading) else JobOutcome.COMPLETED
+        # A poll can also hang without a timeout, as in slow name resolution.
+        is_slow = reading.seconds >= self._seconds / 2
+        has_hung = isinstance(reading.outcome, Failure) and (is_slow or reading.outcome.reason is FailureReason.TIMEOUT)
+        return JobOutcome.HUNG if has_hung else JobOutcome.COMPLETED
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
         """Return ``reading`` with the validity of the token, if the agent has accepted one."""
@@ -160,7 +165,31 @@ class Poller:
         # After a reload, another agent can have the name.
         return entry.snapshot if entry and entry.snapshot.agent == agent else Snapshot(agent)
 
-    def _has_hung(self, reading: Reading[Any]) -> bool:
-        """Return whether the poll failed by timeout, or after half of the timeout, as slow name resolution can."""
-        is_slow = reading.seconds >= self._seconds / 2
-        return isinstance(reading.outcome, Failure) and (is_slow or reading.outcome.reason is FailureReason.TIMEOUT)
+
+# Names of clients that do not report their own: requested beside polls of ``self``, and kept in the snapshot.
+
+
+NAME_SECONDS = 1.0
+"""The maximum timeout of a request; a client that reaches no server responds only after five seconds."""
+
+NAME_RETRY_SECONDS = 60.0
+"""The time between two requests for a name, after the first one failed."""
+
+
+def with_node_name(
+    reading: Reading[Any], known: NodeName | None, send: Send, clock: Clock, seconds: float
+) -> Reading[Any]:
+    """Return ``reading`` with the name of the client's node, if the answer lacks any name.
+
+    ``known`` is the newest result of a request, None if there was none. The name of a node is requested once, within
+    what is left of ``seconds`` since the poll began. A failed request leaves the answer without a name.
+    """
+    answer = reading.outcome
+    if not isinstance(answer, AgentSelf) or answer.member or answer.node_name:
+        return reading
+    now = clock()
+    node = known if known and known.node_id == answer.node_id else None
+    if node is None or (not node.name and now.since(node.requested) >= NAME_RETRY_SECONDS):
+        remaining = min(seconds - now.since(reading.began), NAME_SECONDS)
+        node = NodeName(answer.node_id, request_name(answer.node_id, send, remaining), now)
+    return structs.replace(reading, outcome=replace(answer, node_name=node.name), node_name=node)

@@ -24,7 +24,7 @@ from apscheduler.triggers.base import BaseTrigger
 from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import PollJob, Timetable, Turn
+from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
 from nomad_exporter.polling.workers import Workers
 
 MAX_BEAT_SECONDS = 1.0
@@ -129,8 +129,8 @@ class Schedule:
     def _run_beat(self) -> None:
         """Start the jobs that are due."""
         with self._lock:
-            turns = self._timetable.take(self._clock().monotonic)
-        self._workers.submit(*(partial(self._work, turn) for turn in turns))
+            jobs = self._timetable.take(self._clock().monotonic)
+        self._workers.submit(*(partial(self._work, scheduled) for scheduled in jobs))
         self._log_refusal()
 
     def _log_refusal(self) -> None:
@@ -163,25 +163,25 @@ class Schedule:
 
     # The workers.
 
-    def _work(self, turn: Turn) -> None:
-        """Run the job of ``turn``, and record the end of the run."""
+    def _work(self, scheduled: ScheduledJob) -> None:
+        """Run the job of ``scheduled``, and record the end of the run."""
         began = self._clock()
         self._on_activity(began)
-        outcome = self._run(turn, max(0.0, began.monotonic - turn.due))
+        outcome = self._run(scheduled, max(0.0, began.monotonic - scheduled.due))
         ended = self._clock()
         self._on_activity(ended)
         with self._lock:
-            skipped = self._timetable.end(turn, outcome, ended.monotonic)
+            skipped = self._timetable.end(scheduled, outcome, ended.monotonic)
         if skipped:
             self._on_skip(skipped)
         self._advance_beat(ended)
 
-    def _run(self, turn: Turn, lateness: float) -> JobOutcome:
+    def _run(self, scheduled: ScheduledJob, lateness: float) -> JobOutcome:
         """Run the job, ``lateness`` seconds after it was due; a job that raises an exception has completed."""
         try:
-            return turn.job.action(lateness)
+            return scheduled.job.action(lateness)
         except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the polls of the agent.
-            _log_error(turn.job, error)
+            _log_error(scheduled.job, error)
             return JobOutcome.COMPLETED
 
 

@@ -22,10 +22,8 @@ from nomad_exporter.nomad.stats import Kind, Number
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Validity
 from nomad_exporter.polling.budget import Budget
-from nomad_exporter.polling.contacts import Contacts, update_contacts
-from nomad_exporter.polling.history import History
-from nomad_exporter.polling.identity import Identity
-from nomad_exporter.polling.replication import Replication
+from nomad_exporter.polling.history import History, Identity
+from nomad_exporter.polling.replication import Contacts, Replication, update_contacts
 
 REGIONS_PER_HOUR = 16
 """Maximum number of regions of one agent in an hour: each is another cluster. A region changes only with a restart."""
@@ -209,11 +207,11 @@ class Snapshot(Struct, frozen=True):
     def _count_failures(self, reading: Reading[Any]) -> int:
         """Return the number of polls of ``health`` in a row without any response."""
         failure = reading.outcome if isinstance(reading.outcome, Failure) else None
-        if failure is None or failure.is_responsive:
+        if failure is None or failure.proves_life:
             return 0
         # A dead agent fails several sources at once. Only health is polled at an even interval, so only health counts.
         # Other failures, for example of DNS or of a token file, say nothing about the agent.
-        is_counted = reading.source is HEALTH and failure.is_unresponsive
+        is_counted = reading.source is HEALTH and failure.counts_against_life
         return self.consecutive_failures + is_counted
 
     @property
@@ -277,7 +275,7 @@ class Snapshot(Struct, frozen=True):
             return False
         answered = self[source].answered
         return any(
-            state.failure.is_silent and (answered is None or state.last.ended.since(answered) >= 0)
+            state.failure.counts_as_lost_voter and (answered is None or state.last.ended.since(answered) >= 0)
             for state in (self[HEALTH], self[SELF])
             if state.failure and state.last
         )

@@ -33,7 +33,7 @@ RAMP_PER_SECOND = 400
 """How many new jobs, one for each source of an agent, become due per second."""
 
 RECHECK_SECONDS = 1.0
-"""After which time a job that is not wanted is checked again; then after twice that time, up to its interval."""
+"""Delay before an unwanted job is checked again. It doubles up to the job's interval."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ class PollJob:
 
 
 @dataclass(slots=True, eq=False)
-class Turn:
+class ScheduledJob:
     """The state of one job in the timetable: when it is due, and how many runs in a row have hung.
 
     ``recheck`` is the time until the next check of a job that is not wanted.
@@ -76,10 +76,10 @@ def next_due(job: PollJob, after: float, hung_runs: int = 0) -> float:
 
 
 class Timetable:
-    """The turns of all jobs. Not safe for threads: the schedule has a lock."""
+    """When each job is due. Not safe for threads: the schedule has a lock."""
 
     def __init__(self, capacity: int = CAPACITY, reserve: int = RESERVE) -> None:
-        self._turns: dict[str, Turn] = {}
+        self._jobs: dict[str, ScheduledJob] = {}
         self._prompt, self._put_off = _Queue(), _Queue()
         self._limits = ((self._prompt, capacity), (self._put_off, capacity - reserve))
         self._running = 0
@@ -90,89 +90,89 @@ class Timetable:
         A changed job is due at its own phase, and no later than before. Of the new jobs, ``RAMP_PER_SECOND`` become
         due per second, the first one at once.
         """
-        before, self._turns = self._turns, {}
+        before, self._jobs = self._jobs, {}
         dues = (now + number / RAMP_PER_SECOND for number in itertools.count())
         for job in jobs:
             old = before.get(job.name)
             if old and old.job == job:
-                self._turns[job.name] = before.pop(job.name)
+                self._jobs[job.name] = before.pop(job.name)
             else:
-                self._add(_changed(old, job, now) if old else Turn(job, next(dues)))
-        for turn in before.values():
-            turn.is_removed = True
+                self._add(_changed(old, job, now) if old else ScheduledJob(job, next(dues)))
+        for scheduled in before.values():
+            scheduled.is_removed = True
 
     def hasten(self, name: str, due: float) -> None:
         """Let the job ``name`` run at ``due`` if it is due later, and neither runs nor hangs."""
-        turn = self._turns.get(name)
-        if turn and due < turn.due and not (turn.is_running or turn.hung_runs):
-            turn.is_removed = True
-            self._add(Turn(turn.job, due))
+        scheduled = self._jobs.get(name)
+        if scheduled and due < scheduled.due and not (scheduled.is_running or scheduled.hung_runs):
+            scheduled.is_removed = True
+            self._add(ScheduledJob(scheduled.job, due))
 
-    def take(self, now: float) -> list[Turn]:
-        """Return the turns whose jobs are to run now; each of them runs until ``end``."""
+    def take(self, now: float) -> list[ScheduledJob]:
+        """Return the jobs that are to run now; each of them runs until ``end``."""
         taken = []
         for queue, limit in self._limits:
-            while self._running < limit and (turn := queue.pop_wanted(now)):
-                turn.is_running = True
+            while self._running < limit and (scheduled := queue.pop_wanted(now)):
+                scheduled.is_running = True
                 self._running += 1
-                taken.append(turn)
+                taken.append(scheduled)
         return taken
 
-    def end(self, turn: Turn, outcome: JobOutcome, now: float) -> int:
+    def end(self, scheduled: ScheduledJob, outcome: JobOutcome, now: float) -> int:
         """Record the end of a run; return how many intervals the job has skipped because it ran late or for long."""
-        skipped = max(0, int((now - turn.due) / turn.job.interval))
+        skipped = max(0, int((now - scheduled.due) / scheduled.job.interval))
         self._running -= 1
-        turn.is_running = False
-        turn.hung_runs = turn.hung_runs + 1 if outcome is JobOutcome.HUNG else 0
-        turn.due = next_due(turn.job, now, turn.hung_runs)
-        if not turn.is_removed:
-            self._push(turn)
+        scheduled.is_running = False
+        scheduled.hung_runs = scheduled.hung_runs + 1 if outcome is JobOutcome.HUNG else 0
+        scheduled.due = next_due(scheduled.job, now, scheduled.hung_runs)
+        if not scheduled.is_removed:
+            self._push(scheduled)
         return skipped
 
     def next_due(self) -> float:
         """Return when the next job is due, infinite if all jobs run; it may be put off or removed by then."""
         return min(self._prompt.next_due(), self._put_off.next_due())
 
-    def _add(self, turn: Turn) -> None:
-        self._turns[turn.job.name] = turn
-        self._push(turn)
+    def _add(self, scheduled: ScheduledJob) -> None:
+        self._jobs[scheduled.job.name] = scheduled
+        self._push(scheduled)
 
-    def _push(self, turn: Turn) -> None:
-        (self._put_off if turn.hung_runs else self._prompt).push(turn)
+    def _push(self, scheduled: ScheduledJob) -> None:
+        (self._put_off if scheduled.hung_runs else self._prompt).push(scheduled)
 
 
-def _changed(old: Turn, job: PollJob, now: float) -> Turn:
-    """Return the turn of a job whose interval or target has changed; a run of the old one goes on beside it."""
+def _changed(old: ScheduledJob, job: PollJob, now: float) -> ScheduledJob:
+    """Return the state of a job whose interval or target has changed; a run of the old one goes on beside it."""
     hung_runs = old.hung_runs if old.job.target == job.target else 0
     due = next_due(job, now, hung_runs)
-    return Turn(job, due if old.is_running else min(old.due, due), hung_runs)
+    return ScheduledJob(job, due if old.is_running else min(old.due, due), hung_runs)
 
 
 class _Queue:
-    """Turns by the time when they are due."""
+    """Jobs by the time when they are due."""
 
     def __init__(self) -> None:
-        self._heap: list[tuple[float, int, Turn]] = []
+        self._heap: list[tuple[float, int, ScheduledJob]] = []
         self._numbers = itertools.count()
 
-    def push(self, turn: Turn) -> None:
-        # The number decides between turns that are due at the same time.
-        heapq.heappush(self._heap, (turn.due, next(self._numbers), turn))
+    def push(self, scheduled: ScheduledJob) -> None:
+        # The number decides between jobs that are due at the same time.
+        heapq.heappush(self._heap, (scheduled.due, next(self._numbers), scheduled))
 
-    def pop_wanted(self, now: float) -> Turn | None:
-        """Return the next turn that is due by ``now`` and wanted; None if there is none."""
+    def pop_wanted(self, now: float) -> ScheduledJob | None:
+        """Return the next job that is due by ``now`` and wanted; None if there is none."""
         while self.next_due() <= now:
-            _, _, turn = heapq.heappop(self._heap)
-            if turn.is_removed:
+            _, _, scheduled = heapq.heappop(self._heap)
+            if scheduled.is_removed:
                 continue
-            if turn.job.is_wanted():
-                turn.recheck = RECHECK_SECONDS
-                return turn
-            turn.due = now + min(turn.recheck, turn.job.interval)
-            turn.recheck *= 2
-            self.push(turn)
+            if scheduled.job.is_wanted():
+                scheduled.recheck = RECHECK_SECONDS
+                return scheduled
+            scheduled.due = now + min(scheduled.recheck, scheduled.job.interval)
+            scheduled.recheck *= 2
+            self.push(scheduled)
         return None
 
     def next_due(self) -> float:
-        """Return when the first turn is due; infinite if there is none."""
+        """Return when the first job is due; infinite if there is none."""
         return self._heap[0][0] if self._heap else math.inf

@@ -1,12 +1,11 @@
-"""Transitions: what changed from one snapshot to the next, as values. The counts are in ``polling/history.py``.
-
-A poll that changed nothing has no changes. ``polling/events.py`` has the message of each change in the log.
-"""
+"""Transitions: what changed from one snapshot to the next, as values. A poll that changed nothing has none."""
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from typing import Any
 
 from msgspec import structs
@@ -15,11 +14,83 @@ from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.events import Event
-from nomad_exporter.polling.history import Gossip, History, Leader, Transition, TransitionKey, zeros
-from nomad_exporter.polling.identity import Identity, proofs
+from nomad_exporter.polling.history import (
+    Gossip,
+    History,
+    Identity,
+    LastLeader,
+    Transition,
+    TransitionKey,
+    proofs,
+    zeros,
+)
 from nomad_exporter.polling.replication import Replication
 from nomad_exporter.polling.snapshot import Reading, Snapshot
+
+
+class Event(StrEnum):
+    """A kind of change; the value is the field ``event`` of its log line."""
+
+    POLL_FAILED = "poll_failed"
+    POLL_RECOVERED = "poll_recovered"
+    AGENT_UP = "agent_up"
+    AGENT_RECOVERED = "agent_recovered"
+    HEALTHY = "healthy"
+    UNHEALTHY = "unhealthy"
+    RESTARTED = "restarted"
+    VERSION_CHANGED = "version_changed"
+    LEADER_FOUND = "leader_found"
+    LEADER_CHANGED = "leader_changed"
+    LEADER_LOST = "leader_lost"
+    LEADER_BACK = "leader_back"
+    RAFT_STATE = "raft_state"
+    TERM = "term"
+    SEVERAL_AGENTS = "several_agents"
+    ONE_AGENT = "one_agent"
+    MEMBER_ALIVE = "member_alive"
+    MEMBER_LEAVING = "member_leaving"
+    MEMBER_LEFT = "member_left"
+    MEMBER_FAILED = "member_failed"
+    MEMBER_APPEARED = "member_appeared"
+    MEMBER_VANISHED = "member_vanished"
+    TRUNCATED = "truncated"
+
+
+@dataclass(frozen=True, slots=True)
+class LineKind:
+    """What log lines of one kind have in common: the message, and the level as in ``logging``."""
+
+    message: str
+    level: int = logging.INFO
+
+
+EVENTS: Mapping[Event, LineKind] = {
+    Event.POLL_FAILED: LineKind("poll failed", logging.WARNING),
+    Event.POLL_RECOVERED: LineKind("poll recovered"),
+    Event.AGENT_UP: LineKind("agent is up"),
+    Event.AGENT_RECOVERED: LineKind("agent recovered"),
+    Event.HEALTHY: LineKind("agent healthy"),
+    Event.UNHEALTHY: LineKind("agent unhealthy", logging.WARNING),
+    Event.RESTARTED: LineKind("agent restarted"),
+    Event.VERSION_CHANGED: LineKind("version changed"),
+    Event.LEADER_FOUND: LineKind("leader found"),
+    Event.LEADER_CHANGED: LineKind("leader changed"),
+    Event.LEADER_LOST: LineKind("leader lost"),
+    Event.LEADER_BACK: LineKind("leader recovered"),
+    Event.RAFT_STATE: LineKind("raft state changed"),
+    Event.TERM: LineKind("raft term increased"),
+    Event.SEVERAL_AGENTS: LineKind("several agents answer at this address", logging.WARNING),
+    Event.ONE_AGENT: LineKind("one agent answers at this address"),
+    Event.MEMBER_ALIVE: LineKind("member alive"),
+    Event.MEMBER_LEAVING: LineKind("member leaving"),
+    Event.MEMBER_LEFT: LineKind("member left"),
+    Event.MEMBER_FAILED: LineKind("member failed"),
+    Event.MEMBER_APPEARED: LineKind("member appeared"),
+    Event.MEMBER_VANISHED: LineKind("member vanished"),
+    Event.TRUNCATED: LineKind("further changes omitted"),
+}
+"""The kind of the log line of each event."""
+
 
 SILENT_POLLS = 2
 """The number of polls in a row without a response after which another process may respond: a restart takes seconds."""
@@ -74,8 +145,11 @@ def _changes(before: Snapshot, after: Snapshot, restart_proofs: tuple[str, ...])
     yield from _identity_changes(before.identity, after.identity)
     if pair := _compared(before, after):
         old, new = pair
-        yield from _restart_changes(restart_proofs)
-        yield from _version_changes(old, new)
+        if restart_proofs:
+            yield Change(Event.RESTARTED, {"proof": ",".join(restart_proofs)}, (Transition.RESTARTS, ()))
+        if old.version and new.version and (old.version != new.version):
+            fields = {"from": old.version, "to": new.version}
+            yield Change(Event.VERSION_CHANGED, fields, (Transition.VERSION_CHANGES, ()))
         yield from _leader_changes(before.history.leader, after.history.leader)
         yield from _raft_changes(old, new)
     if before[MEMBERS].answer:
@@ -104,11 +178,12 @@ def _update_history(before: Snapshot, after: Snapshot, reading: Reading[Any], re
     return history
 
 
-def _update_leader(leader: Leader, identity: Identity, answer: AgentSelf, restarted: bool) -> Leader:
+def _update_leader(leader: LastLeader, identity: Identity, answer: AgentSelf, restarted: bool) -> LastLeader:
     """Return the leader after ``answer``; with several agents, the next answer of a single one is like a first one."""
     if identity.has_several:
-        return Leader()
-    return leader.after(_reported_leader(answer), restarted) if identity.confirmed is answer else leader
+        return LastLeader()
+    reported = answer.leader_address or ("" if "nomad.leader_addr" in answer.null_paths else None)
+    return leader.after(reported, restarted) if identity.confirmed is answer else leader
 
 
 def _update_replication(
@@ -122,11 +197,6 @@ def _update_replication(
         return Replication()
     # A new cluster at the same addresses begins at index 1.
     return (Replication() if restarted else after.replication).after(answer, reading.ended, committed)
-
-
-def _reported_leader(answer: AgentSelf) -> str | None:
-    """Return the leader's address; empty if the server reported no leader, None if the answer lacks the field."""
-    return answer.leader_address or ("" if "nomad.leader_addr" in answer.null_paths else None)
 
 
 def _compared(before: Snapshot, after: Snapshot) -> tuple[AgentSelf, AgentSelf] | None:
@@ -202,18 +272,7 @@ def _identity_changes(old: Identity, new: Identity) -> Iterator[Change]:
         yield Change(Event.ONE_AGENT, {"id": new.ids[-1]})
 
 
-def _restart_changes(restart_proofs: tuple[str, ...]) -> Iterator[Change]:
-    if restart_proofs:
-        yield Change(Event.RESTARTED, {"proof": ",".join(restart_proofs)}, (Transition.RESTARTS, ()))
-
-
-def _version_changes(old: AgentSelf, new: AgentSelf) -> Iterator[Change]:
-    if old.version and new.version and old.version != new.version:
-        fields = {"from": old.version, "to": new.version}
-        yield Change(Event.VERSION_CHANGED, fields, (Transition.VERSION_CHANGES, ()))
-
-
-def _leader_changes(old: Leader, new: Leader) -> Iterator[Change]:
+def _leader_changes(old: LastLeader, new: LastLeader) -> Iterator[Change]:
     """Yield leaders found, changed, lost and recovered.
 
     A lost leader is counted once the next leader is known: as a loss if it is the same leader, else as a change.

@@ -1,9 +1,7 @@
-"""Worker threads: one computes at a time, and as many wait as there are calls that wait.
+"""Worker threads: the one with the slot computes, while any number wait for their agents.
 
-Only one thread at a time computes in Python. If hundreds want to, each of them asks for its turn every 5 ms, and
-nothing proceeds. So here, calls take turns, and one that waits for an agent leaves its turn to another. A second call
-that computes would only delay scrapes. For the same reason, ``sys.setswitchinterval`` stays at its default: with 1 ms,
-a thousand hanging agents stopped the exporter.
+Python computes in one thread at a time. If hundreds want to, each asks for the interpreter every 5 ms, and nothing
+proceeds; a shorter ``sys.setswitchinterval`` makes that worse. A second slot would only delay scrapes.
 """
 
 from __future__ import annotations
@@ -44,28 +42,28 @@ class Workers:
         with self._lock:
             if not self._is_stopped:
                 self._calls.extend(calls)
-                self._pass_turn()
+                self._pass_slot()
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
-        """Leave the turn of the running call to other calls while the block waits for an agent."""
+        """Leave the slot to other calls while the block waits for an agent."""
         with self._lock:
             self._is_free = True
-            self._pass_turn()
+            self._pass_slot()
         try:
             yield
         finally:
-            self._take_turn()
+            self._take_slot()
 
-    def _take_turn(self) -> None:
-        """Wait for the next turn; calls that have waited for their agents have it in the order of their returns."""
+    def _take_slot(self) -> None:
+        """Wait for the slot; calls get it in the order in which their agents responded."""
         with self._lock:
             if self._is_free:
                 self._is_free = False
                 return
-            turn: SimpleQueue[None] = SimpleQueue()
-            self._returning.append(turn)
-        turn.get()
+            slot: SimpleQueue[None] = SimpleQueue()
+            self._returning.append(slot)
+        slot.get()
 
     def stop(self) -> None:
         """Start no more calls; running calls go on."""
@@ -86,8 +84,8 @@ class Workers:
 
     # The lock is held.
 
-    def _pass_turn(self) -> None:
-        """Start the next turn if none is running: of a call that has waited, or else of a new call."""
+    def _pass_slot(self) -> None:
+        """Pass a free slot to a call that has waited, or else to a new call."""
         if not self._is_free:
             return
         if self._returning:
@@ -122,10 +120,10 @@ class Workers:
             self._threads.discard(threading.current_thread())
 
     def _end_call(self, inbox: SimpleQueue[Call | None]) -> None:
-        """End the turn of a call that has ended. The thread is idle, or ends if there are enough idle ones."""
+        """Free the slot of a call that has ended. The thread is idle, or ends if there are enough idle ones."""
         with self._lock:
             self._is_free = True
             self._idle.append(inbox)
-            self._pass_turn()  # The thread that became idle last is the first to be used again.
+            self._pass_slot()  # The thread that became idle last is the first to be used again.
             if self._idle and (self._is_stopped or len(self._idle) > SPARE_THREADS):
                 self._idle.pop().put(None)

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+import math
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.polling.events import LineKind
 from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
-from nomad_exporter.verdicts.condition import AGENT_TONES, cluster_tone, find_condition
-from nomad_exporter.verdicts.evaluate import Evaluation, evaluate_agent, server_quorums
-from nomad_exporter.verdicts.fleet_reasons import TimedReasons, changed_agents, update_reasons
+from nomad_exporter.verdicts.evaluate import evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import UNSEEN, Timeline
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, shorten
@@ -46,16 +45,19 @@ LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 """The questions about an agent itself. The quorum changes for all servers of a cluster at once."""
 
 
-@dataclass(frozen=True, slots=True)
-class KnownAgent:
-    """An agent, and the newest verdicts about it that rest on evidence, by question."""
+class KnownAgent(NamedTuple):
+    """What the newest evaluation found of an agent."""
 
-    agent: Agent
+    snapshot: Snapshot
     verdicts: Mapping[Question, Verdict]
+    """The newest verdicts that rest on evidence."""
     timeline: Timeline = UNSEEN
+    expires: float = -math.inf
+    """When to evaluate the agent again even without a poll, in monotonic time: answers also change by their age."""
+    is_client: bool = False
 
 
-Agents = Mapping[str, KnownAgent]
+KnownAgents = Mapping[str, KnownAgent]
 """What is known of each agent, by agent name."""
 
 VERDICT_EVENTS: Mapping[tuple[Question, bool], tuple[str, LineKind]] = {
@@ -83,7 +85,7 @@ class KnownCluster:
     timeline: Timeline = UNSEEN
 
 
-Clusters = Mapping[tuple[str, str], KnownCluster]
+KnownClusters = Mapping[tuple[str, str], KnownCluster]
 """The clusters with a status, by their labels ``nomad_cluster`` and ``nomad_region``."""
 
 
@@ -118,30 +120,32 @@ _SILENT_AT_FIRST = (ClusterStatus.OK, ClusterStatus.UNKNOWN)
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
-    """What is known of all agents and clusters at one instant.
+class FleetState:
+    """What is known of all agents and clusters at one instant."""
 
-    ``reasons`` are those of each agent of the fleet, with ``thresholds``.
-    """
-
-    agents: Agents = field(default_factory=dict)
-    clusters: Clusters = field(default_factory=dict)
-    reasons: Sequence[TimedReasons] = ()
+    agents: KnownAgents = field(default_factory=dict)
+    clusters: KnownClusters = field(default_factory=dict)
     thresholds: Thresholds | None = None
-
-    def after(self, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds) -> Known:
-        """Return what is known of the ``fleet`` now; ``polled`` are the names of the clusters that were polled."""
-        # A reload can change the thresholds.
-        known = self.reasons if thresholds == self.thresholds else ()
-        reasons = update_reasons(known, fleet, now, thresholds)
-        agents = update_agents(self.agents, fleet, changed_agents(self.reasons, reasons), now, thresholds)
-        servers = [each.snapshot for each in reasons if not each.reasons.is_client]
-        # Most agents are clients. They matter only if a server has not reported its region.
-        relevant = servers if all(snapshot.known_region for snapshot in servers) else fleet
-        return Known(agents, update_clusters(self.clusters, relevant, polled, now, thresholds), reasons, thresholds)
+    """The thresholds of the verdicts, which a reload can change."""
 
 
-def changes(before: Known, after: Known) -> Iterator[Line]:
+def next_state(
+    before: FleetState, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+) -> FleetState:
+    """Return the state of the ``fleet`` now; ``polled`` are the names of the clusters that were polled."""
+    agents, is_comparable = {}, thresholds == before.thresholds
+    for snapshot in fleet:
+        known = before.agents.get(snapshot.agent.name)
+        if not (known and is_comparable and known.snapshot is snapshot and now.monotonic < known.expires):
+            known = _update_agent(known, snapshot, now, thresholds)
+        agents[snapshot.agent.name] = known
+    servers = [known.snapshot for known in agents.values() if not known.is_client]
+    # Most agents are clients. They matter only if a server has not reported its region.
+    relevant = servers if all(snapshot.known_region for snapshot in servers) else fleet
+    return FleetState(agents, update_clusters(before.clusters, relevant, polled, now, thresholds), thresholds)
+
+
+def changes(before: FleetState, after: FleetState) -> Iterator[Line]:
     """Yield a line for each changed verdict and each changed status of a cluster."""
     yield from verdict_changes(before.agents, after.agents)
     yield from cluster_changes(before.clusters, after.clusters)
@@ -150,86 +154,58 @@ def changes(before: Known, after: Known) -> Iterator[Line]:
 # Verdicts about agents.
 
 
-def update_agents(
-    known: Agents, fleet: Sequence[Snapshot], changed: Iterable[Snapshot], now: Instant, thresholds: Thresholds
-) -> Agents:
-    """Return what is known of the agents of the ``fleet`` now; evaluate only the verdicts about those that ``changed``.
-
-    A verdict that rests on no evidence leaves the known verdict unchanged.
-    """
-    new = {snapshot.agent.name: _evaluate(known, snapshot, now, thresholds) for snapshot in changed}
-    agents = {**known, **new} if new else known
-    if len(agents) == len(fleet):
-        return agents
-    # A reload has removed agents.
-    return {snapshot.agent.name: agents[snapshot.agent.name] for snapshot in fleet}
+def _update_agent(before: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
+    """Evaluate an agent. A verdict without evidence leaves the known verdict unchanged."""
+    before = _same_agent(before, snapshot)
+    evaluation, verdicts = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS), {**before.verdicts}
+    for question, verdict in evaluation.verdicts.items():
+        if not (verdict.is_assumed or verdict.reason is VerdictReason.STARTING):
+            verdicts[question] = verdict
+    state = evaluation.state
+    timeline = before.timeline.after(state, state.tone if snapshot.is_polled else None, now)
+    expires = now.monotonic + thresholds.max_health_interval
+    return KnownAgent(snapshot, verdicts, timeline, expires, snapshot.known_roles == {Role.CLIENT})
 
 
-def _evaluate(known: Agents, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
-    verdicts = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS).verdicts
-    conclusive = {question: verdict for question, verdict in verdicts.items() if _has_evidence(verdict)}
-    condition = find_condition(snapshot, verdicts[Question.LIVE].reason, verdicts[Question.READY].reason)
-    before = _find_known(known, snapshot.agent)
-    timeline = before.timeline.after(condition, AGENT_TONES[condition] if snapshot.is_polled else None, now)
-    return KnownAgent(snapshot.agent, {**before.verdicts, **conclusive}, timeline)
+def _same_agent(known: KnownAgent | None, snapshot: Snapshot) -> KnownAgent:
+    """Return what is ``known``, or nothing if an agent with other settings had the name."""
+    return known if known and known.snapshot.agent == snapshot.agent else KnownAgent(snapshot, {})
 
 
-def _has_evidence(verdict: Verdict) -> bool:
-    return not (verdict.is_assumed or verdict.reason is VerdictReason.STARTING)
-
-
-def _find_known(known: Agents, agent: Agent) -> KnownAgent:
-    """Return what is known of an agent: nothing if an agent with other settings had its name."""
-    before = known.get(agent.name)
-    return before if before and before.agent == agent else KnownAgent(agent, {})
-
-
-def verdict_changes(before: Agents, after: Agents) -> Iterator[Line]:
-    """Yield a line for each verdict whose answer or reason changed."""
-    changed = [] if after is before else [(name, new) for name, new in after.items() if new is not before.get(name)]
-    for name, new in changed:
-        old = _find_known(before, new.agent).verdicts
+def verdict_changes(before: KnownAgents, after: KnownAgents) -> Iterator[Line]:
+    """Yield a line for each verdict whose reason changed; for a first verdict only if the agent has a problem."""
+    for name, new in after.items():
+        if new is before.get(name):
+            continue
+        old = _same_agent(before.get(name), new.snapshot).verdicts
         for question, verdict in new.verdicts.items():
-            if _has_changed(old.get(question), verdict):
+            silent = (old[question].reason,) if question in old else (VerdictReason.OK, VerdictReason.EXPORTER_STALLED)
+            if verdict.reason not in silent:
                 event, kind = VERDICT_EVENTS[question, verdict.ok]
-                fields = {"event": event, "reason": str(verdict.reason)}
-                yield Line(kind, fields, name, {"message": verdict.message})
-
-
-def _has_changed(old: Verdict | None, new: Verdict) -> bool:
-    """Return whether a verdict changed; a first one only counts if it shows a problem of the agent."""
-    if old is None:
-        return not new.ok and new.reason is not VerdictReason.EXPORTER_STALLED
-    return (old.ok, old.reason) != (new.ok, new.reason)
+                yield Line(kind, {"event": event, "reason": str(verdict.reason)}, name, {"message": verdict.message})
 
 
 # Clusters.
 
 
 def update_clusters(
-    known: Clusters, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
-) -> Clusters:
+    known: KnownClusters, fleet: Sequence[Snapshot], polled: Container[str], now: Instant, thresholds: Thresholds
+) -> KnownClusters:
     """Return the clusters of a fleet that have a status; ``polled`` as in ``cluster_states``."""
     # Most agents are clients, and clients alone have no status.
     servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
-    quorums = server_quorums(servers, {snapshot.agent.name for snapshot in servers}, now, thresholds)
-    evaluations = [
-        Evaluation(snapshot, {}, quorum.quorum_state if (quorum := quorums.get(snapshot.agent.name)) else None)
-        for snapshot in servers
-        if snapshot.is_polled
-    ]
-    states = cluster_states(evaluations, polled, now, thresholds, fleet)
-    return {
-        key: _update(before, KnownCluster(state, status, timeline=timeline), now, thresholds)
-        for state in states
-        if state.is_polled and (status := state.status)
-        for key in [(state.name, state.region)]
-        for before in [known.get(key)]
-        for timeline in [(before.timeline if before else UNSEEN).after(status, cluster_tone(state), now)]
-    }
+    evaluations = evaluate(servers, [each for each in servers if each.is_polled], now, thresholds, [Question.QUORUM])
+    clusters = {}
+    for state in cluster_states(evaluations, polled, now, thresholds, fleet):
+        if state.is_polled and (status := state.status):
+            before = known.get((state.name, state.region))
+            timeline = (before.timeline if before else UNSEEN).after(status, state.tone, now)
+            new = KnownCluster(state, status, timeline=timeline)
+            clusters[state.name, state.region] = _bridge_gap(before, new, now, thresholds)
+    return clusters
 
 
-def _update(known: KnownCluster | None, new: KnownCluster, now: Instant, thresholds: Thresholds) -> KnownCluster:
+def _bridge_gap(known: KnownCluster | None, new: KnownCluster, now: Instant, thresholds: Thresholds) -> KnownCluster:
     """Return the new state, unless it has been unknown for less than the maximum age of an answer."""
     # During an election, evidence about some voters is missing for a few seconds.
     if known is None or new.status is not ClusterStatus.UNKNOWN:
@@ -239,46 +215,29 @@ def _update(known: KnownCluster | None, new: KnownCluster, now: Instant, thresho
     return replace(shown, unknown_since=since, timeline=new.timeline)
 
 
-def cluster_changes(before: Clusters, after: Clusters) -> Iterator[Line]:
+def cluster_changes(before: KnownClusters, after: KnownClusters) -> Iterator[Line]:
     """Yield a line for each cluster whose status changed; a first status only if it shows a problem."""
     for key, cluster in after.items():
         old, new = before[key].status if key in before else None, cluster.status
-        is_silent = new in _SILENT_AT_FIRST or _is_planned(cluster)
+        is_silent = new in _SILENT_AT_FIRST or cluster.state.is_as_planned
         if old != new and (old or not is_silent):
-            line = _line(old, new)
-            yield Line(replace(line, level=logging.INFO) if _is_planned(cluster) else line, _fields(cluster.state))
-
-
-def _is_planned(cluster: KnownCluster) -> bool:
-    """Return whether no voter can be lost even if all are healthy, as there are too few."""
-    return cluster.status is ClusterStatus.NO_TOLERANCE and cluster.state.is_small
-
-
-def _line(old: ClusterStatus | None, new: ClusterStatus) -> LineKind:
-    recovered = CLUSTER_LINES[old].recovered if old else None
-    return recovered if recovered and CLUSTER_LINES[new].works else CLUSTER_LINES[new].entered
+            recovered = CLUSTER_LINES[old].recovered if old else None
+            line = recovered if recovered and CLUSTER_LINES[new].works else CLUSTER_LINES[new].entered
+            yield Line(
+                replace(line, level=logging.INFO) if cluster.state.is_as_planned else line, _fields(cluster.state)
+            )
 
 
 def _fields(cluster: ClusterState) -> Mapping[str, str]:
-    labels = {"nomad_cluster": cluster.name, "nomad_region": cluster.region}
-    return {"event": CLUSTER_EVENT, "state": str(cluster.status), **labels, **_numbers(cluster), **_conflict(cluster)}
-
-
-def _numbers(cluster: ClusterState) -> Mapping[str, str]:
-    """Return the numbers of voters by health, and the quorum size; nothing if the voters are not known."""
-    quorum = cluster.quorum
-    if quorum is None:
-        return {}
-    by_health = {str(health): number for health, number in quorum.voters.items()}
-    numbers = {"voters": quorum.count.voters, **by_health, "quorum_size": quorum.count.quorum_size}
-    return {name: str(number) for name, number in numbers.items()}
-
-
-def _conflict(cluster: ClusterState) -> Mapping[str, str]:
-    """Return the servers that conflict, and what to do about it."""
-    if cluster.status is not ClusterStatus.CONFLICTING:
-        return {}
-    return {**name_agents(cluster.agents), "remedy": cluster_verdict(cluster).remedy}
+    """Return the fields of a cluster's line: its labels, its voters if they are known, and servers that conflict."""
+    fields: dict[str, object] = {"event": CLUSTER_EVENT, "state": cluster.status}
+    fields |= {"nomad_cluster": cluster.name, "nomad_region": cluster.region}
+    if quorum := cluster.quorum:
+        by_health = {str(health): number for health, number in quorum.voters_by_health.items()}
+        fields |= {"voters": quorum.count.total, **by_health, "quorum_size": quorum.count.quorum_size}
+    if cluster.status is ClusterStatus.CONFLICTING:
+        fields |= {**name_agents(cluster.agents), "remedy": cluster_verdict(cluster).remedy}
+    return {name: str(value) for name, value in fields.items()}
 
 
 def name_agents(names: Sequence[str]) -> Mapping[str, str]:

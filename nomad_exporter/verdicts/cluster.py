@@ -6,20 +6,28 @@ A cluster is what shares the labels ``nomad_cluster`` and ``nomad_region``.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.nodes import Nodes
 from nomad_exporter.nomad.sources import NODES, SELF
+from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.quorum import NO_CONFIGURATION, describe_voters, find_problem
-from nomad_exporter.verdicts.quorum_state import Leader, QuorumState, VoterHealth
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.quorum import (
+    NO_CONFIGURATION,
+    Leader,
+    QuorumState,
+    VoterHealth,
+    describe_voters,
+    find_problem,
+    quorum_verdict,
+)
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Problem, Thresholds, Verdict, format_list
+from nomad_exporter.verdicts.timeline import Tone
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
 from nomad_exporter.verdicts.view import is_healthy
 
 UNKNOWN_REGION = "unknown"
@@ -44,12 +52,18 @@ class ClusterStatus(StrEnum):
     OK = "ok"
 
 
-class AgentState(StrEnum):
-    """The condition of an agent: the label ``state`` of ``nomad_cluster_servers`` and ``nomad_cluster_clients``."""
+CLUSTER_TONES: Mapping[ClusterStatus, Tone] = {
+    ClusterStatus.CONFLICTING: Tone.BAD,
+    ClusterStatus.QUORUM_LOST: Tone.BAD,
+    ClusterStatus.NO_LEADER: Tone.BAD,
+    ClusterStatus.UNKNOWN: Tone.UNKNOWN,
+    ClusterStatus.NO_TOLERANCE: Tone.WARN,
+    ClusterStatus.DEGRADED: Tone.WARN,
+    ClusterStatus.OK: Tone.OK,
+}
 
-    READY = "ready"
-    NOT_READY = "not_ready"
-    NOT_LIVE = "not_live"
+COUNTED_STATES = (AgentState.READY, AgentState.NOT_READY, AgentState.NOT_LIVE)
+"""The states by which a cluster counts its agents; an agent in an unknown state counts as not ready."""
 
 
 AgentCounts = Mapping[AgentState, int]
@@ -97,7 +111,7 @@ class ClusterState:
     def is_small(self) -> bool:
         """Whether fewer than ``TOLERANT_VOTERS`` voters exist, and no more are expected."""
         quorum = self.quorum
-        return quorum is not None and max(quorum.count.voters, quorum.expected or 0) < TOLERANT_VOTERS
+        return quorum is not None and max(quorum.count.total, quorum.expected or 0) < TOLERANT_VOTERS
 
     @property
     def leader(self) -> Leader | None:
@@ -109,44 +123,32 @@ class ClusterState:
         """The first status that applies; None for a cluster of which only clients are monitored."""
         if self.servers is None:
             return ClusterStatus.UNKNOWN if self.has_unknown_roles else None
-        return next(status for status, applies in _STATUSES if applies(self))
+        if len(self.quorums) > 1:
+            return ClusterStatus.CONFLICTING
+        quorum = self.quorum
+        if quorum is None:
+            return ClusterStatus.UNKNOWN if self.has_leader else ClusterStatus.NO_LEADER
+        applies = {
+            ClusterStatus.CONFLICTING: quorum.has_lasting_conflict,
+            ClusterStatus.QUORUM_LOST: quorum.is_quorum_lost,
+            # A leader whose state machine hangs answers, but the cluster takes no writes.
+            ClusterStatus.NO_LEADER: not self.has_leader or quorum.hanging_leader is not None,
+            ClusterStatus.UNKNOWN: not quorum.is_current or quorum.voters_by_health[VoterHealth.UNKNOWN] > 0,
+            ClusterStatus.NO_TOLERANCE: (quorum.failure_tolerance or 0) <= 0,
+            ClusterStatus.DEGRADED: bool(quorum.lost),
+        }
+        return next((status for status in applies if applies[status]), ClusterStatus.OK)
 
+    @property
+    def is_as_planned(self) -> bool:
+        """Whether the cluster lacks failure tolerance only because it was planned with too few voters."""
+        return self.is_small and self.status is ClusterStatus.NO_TOLERANCE
 
-def _has_conflict(cluster: ClusterState) -> bool:
-    return len(cluster.quorums) > 1 or any(quorum.has_lasting_conflict for quorum in cluster.quorums)
-
-
-def _is_quorum_lost(cluster: ClusterState) -> bool:
-    return cluster.quorum is not None and cluster.quorum.is_quorum_lost
-
-
-def _has_no_leader(cluster: ClusterState) -> bool:
-    # A leader whose state machine hangs answers, but the cluster takes no writes.
-    return not cluster.has_leader or (cluster.quorum is not None and cluster.quorum.hanging_leader is not None)
-
-
-def _is_unknown(cluster: ClusterState) -> bool:
-    quorum = cluster.quorum
-    return quorum is None or not quorum.is_current or quorum.voters[VoterHealth.UNKNOWN] > 0
-
-
-def _has_no_tolerance(cluster: ClusterState) -> bool:
-    return cluster.quorum is not None and (cluster.quorum.failure_tolerance or 0) <= 0
-
-
-def _is_degraded(cluster: ClusterState) -> bool:
-    return cluster.quorum is not None and cluster.quorum.voters[VoterHealth.UNHEALTHY] > 0
-
-
-_STATUSES: tuple[tuple[ClusterStatus, Callable[[ClusterState], bool]], ...] = (
-    (ClusterStatus.CONFLICTING, _has_conflict),
-    (ClusterStatus.QUORUM_LOST, _is_quorum_lost),
-    (ClusterStatus.NO_LEADER, _has_no_leader),
-    (ClusterStatus.UNKNOWN, _is_unknown),
-    (ClusterStatus.NO_TOLERANCE, _has_no_tolerance),
-    (ClusterStatus.DEGRADED, _is_degraded),
-    (ClusterStatus.OK, lambda _: True),
-)
+    @property
+    def tone(self) -> Tone:
+        """How bad the status is."""
+        status = self.status
+        return CLUSTER_TONES[status] if status and not self.is_as_planned else Tone.OK
 
 
 def cluster_states(
@@ -201,6 +203,7 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
     servers, clients = (
         [each for each, own in zip(agents, roles, strict=True) if role in own] for role in (Role.SERVER, Role.CLIENT)
     )
+    quorums = tuple({state.agents: state for each in servers if (state := each.quorum_state)}.values())
     return ClusterState(
         name=name,
         region=region,
@@ -210,7 +213,7 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         has_leader=any(
             is_healthy(each.snapshot, now, thresholds) for each in servers if not each.snapshot.agent.is_client
         ),
-        quorums=_quorums(servers),
+        quorums=quorums,
         agents=tuple(each.snapshot.agent.name for each in servers),
         namesakes=_find_namesakes(each.snapshot for each in servers),
         nodes=_find_nodes((each.snapshot for each in servers), now, thresholds.max_age),
@@ -232,45 +235,28 @@ def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]
 
 
 def _count(agents: Sequence[Evaluation]) -> AgentCounts | None:
-    tally = Counter(map(_agent_state, agents))
-    return {state: tally[state] for state in AgentState} if agents else None
-
-
-def _agent_state(evaluation: Evaluation) -> AgentState:
-    verdicts = evaluation.verdicts
-    if Question.LIVE not in verdicts or not verdicts[Question.LIVE].ok:
-        return AgentState.NOT_LIVE
-    return AgentState.READY if verdicts[Question.READY].ok else AgentState.NOT_READY
-
-
-def _quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:
-    """Return the distinct quorum states of the servers, also of those that no longer respond."""
-    return tuple({state.agents: state for each in servers if (state := each.quorum_state)}.values())
+    tally = Counter(each.state for each in agents if Question.LIVE in each.verdicts)
+    tally[AgentState.NOT_READY] += tally[AgentState.UNKNOWN]
+    return {state: tally[state] for state in COUNTED_STATES} if agents else None
 
 
 def cluster_verdict(cluster: ClusterState) -> Verdict:
     """Return whether the cluster can lose any one of its healthy voters."""
-    problem = _problem(cluster)
-    if problem:
-        return problem.to_verdict(Question.QUORUM)
-    message = f"Any one voter can be lost: {describe_voters(cluster.quorum)}" if cluster.quorum else ""
-    return Verdict(Question.QUORUM, VerdictReason.OK, message)
-
-
-def _problem(cluster: ClusterState) -> Problem | None:
     # An agent that a reload has added may belong to this cluster or to another region, and may be down.
     if cluster.has_unpolled:
-        return Problem(VerdictReason.STARTING, "Not every agent of the cluster has been polled yet.")
+        return quorum_verdict(VerdictReason.STARTING, "Not every agent of the cluster has been polled yet.")
     if len(cluster.quorums) > 1:
         message = f"The servers do not belong to one cluster: {format_list(cluster.agents)}."
-        return Problem(VerdictReason.CONFLICTING_VIEWS, message)
+        return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
     if cluster.quorum:
         states, effect = (cluster.quorum, *cluster.quorum.others), "losing one more would lose quorum"
-        return next(filter(None, (find_problem(each, effect, counts=True, could_count=True) for each in states)), None)
+        problems = (find_problem(each, effect, counts=True, could_count=True) for each in states)
+        safe = quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
+        return next(filter(None, problems), safe)
     if cluster.servers and not cluster.has_leader and cluster.namesakes:
         name, agents = next(iter(cluster.namesakes.items()))
         message = f"The servers {format_list(agents)} share the name {name}, so gossip refuses all but one of them."
-        return Problem(VerdictReason.NO_LEADER, message, NAME_EACH_SERVER)
+        return quorum_verdict(VerdictReason.NO_LEADER, message, NAME_EACH_SERVER)
     if cluster.servers and not cluster.has_leader:
-        return Problem(VerdictReason.NO_LEADER, "No server reaches a leader, and the voters are not known.")
-    return Problem(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+        return quorum_verdict(VerdictReason.NO_LEADER, "No server reaches a leader, and the voters are not known.")
+    return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)

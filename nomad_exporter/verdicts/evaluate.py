@@ -4,25 +4,47 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
+from enum import StrEnum
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.comparison import group_by_cluster
 from nomad_exporter.verdicts.live import live, polling_problem
-from nomad_exporter.verdicts.quorum import quorum
-from nomad_exporter.verdicts.quorum_state import QuorumState, build_quorum_state
+from nomad_exporter.verdicts.quorum import QuorumState, build_quorum_state, quorum, quorum_verdict
 from nomad_exporter.verdicts.ready import identity_problems, ready
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, Question, VerdictReason
+from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
-from nomad_exporter.verdicts.view import View, build_view
+from nomad_exporter.verdicts.view import View, build_view, group_by_cluster
 
 CORRECT_ROLE = (
     "If the agent is a server, correct its role or server_name in --config.file. Otherwise check the agent: a client "
     "must not report Raft stats."
 )
 """The remedy if an agent is configured as a client and reports that it is a server."""
+
+
+class AgentState(StrEnum):
+    """The state of an agent, the worst first: the label ``state``, and the value of ``?state=``."""
+
+    NOT_LIVE = "not_live"
+    NOT_READY = "not_ready"
+    UNKNOWN = "unknown"
+    READY = "ready"
+
+    @property
+    def text(self) -> str:
+        """The state as text, such as ``not live``."""
+        return self.replace("_", " ")
+
+    @property
+    def tone(self) -> Tone:
+        """How bad the state is."""
+        return _TONES[self]
+
+
+_TONES = dict(zip(AgentState, Tone, strict=True))
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +57,22 @@ class Evaluation:
     snapshot: Snapshot
     verdicts: Mapping[Question, Verdict]
     quorum_state: QuorumState | None = None
+
+    @property
+    def state(self) -> AgentState:
+        """What the verdicts ``live`` and ``ready`` say together."""
+        if not self.verdicts[Question.LIVE].ok:
+            return AgentState.NOT_LIVE
+        if self.verdicts[Question.READY].ok:
+            return AgentState.READY
+        return AgentState.NOT_READY if self.is_readiness_known else AgentState.UNKNOWN
+
+    @property
+    def is_readiness_known(self) -> bool:
+        """Whether the verdict ``ready`` is about the agent, and not about a lack of polls."""
+        verdict, states = self.verdicts[Question.READY], self.snapshot.states.values()
+        failures = [state.failure for state in states if state.failure and Question.READY in state.source.verdicts]
+        return verdict.reason not in NOT_POLLED_REASONS and verdict.is_proven(failures)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,28 +139,27 @@ def _is_unidentified(snapshot: Snapshot) -> bool:
     return has_no_view and snapshot.roles != {Role.CLIENT}
 
 
-_NOT_A_VOTER = Verdict(
-    Question.QUORUM,
+_NOT_A_VOTER = quorum_verdict(
     VerdictReason.NOT_A_VOTER,
     "Safe to stop: the agent is a client, and no quorum depends on it.",
 )
 
 
 def _quorum(snapshot: Snapshot, server: ServerQuorum | None, now: Instant, thresholds: Thresholds) -> Verdict:
-    problem = polling_problem(snapshot, now, thresholds) or next(identity_problems(snapshot), None)
-    if problem:
-        return problem.to_verdict(Question.QUORUM)
+    problem = polling_problem(Question.QUORUM, snapshot, now, thresholds)
+    if problem := problem or next(identity_problems(Question.QUORUM, snapshot), None):
+        return problem
     if snapshot.roles == {Role.CLIENT}:
         return _NOT_A_VOTER
     if snapshot[SELF].last is None:
-        return Verdict(Question.QUORUM, VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
+        return quorum_verdict(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     if snapshot.agent.is_client and Role.SERVER in snapshot.roles:
         message = "The agent reports that it is a server, but it is configured as a client."
-        return Verdict(Question.QUORUM, VerdictReason.UNKNOWN, message, CORRECT_ROLE)
+        return quorum_verdict(VerdictReason.UNKNOWN, message, CORRECT_ROLE)
     if server is None:
         cause = in_brackets(snapshot[SELF].failure)
         message = f"The agent has not yet reported its cluster in /v1/agent/self{cause}."
-        return Verdict(Question.QUORUM, VerdictReason.UNKNOWN, message)
+        return quorum_verdict(VerdictReason.UNKNOWN, message)
     return quorum(server.view, server.quorum_state, thresholds)
 
 

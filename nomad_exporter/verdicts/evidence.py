@@ -3,16 +3,100 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
 from nomad_exporter.nomad.models import AutopilotServer, Member, Members, RaftServer, ServerKey, member_keys, server_key
-from nomad_exporter.verdicts import arithmetic
-from nomad_exporter.verdicts.arithmetic import Evidence, EvidenceSource
-from nomad_exporter.verdicts.comparison import Cluster, credible_views
 from nomad_exporter.verdicts.verdict import Thresholds
-from nomad_exporter.verdicts.view import View, keeps_up
+from nomad_exporter.verdicts.view import Cluster, View, credible_views, keeps_up
+
+# Servers are assumed not to lie about their Raft state.
+
+
+class EvidenceSource(StrEnum):
+    """A source of evidence about the health of a voter."""
+
+    GOSSIP = "gossip"
+    """The members that healthy servers report. Slow: a failure is detected after about 30 seconds."""
+    DIRECT = "direct"
+    """The exporter's own polls of the voter, if the voter is monitored. Immediate."""
+    AUTOPILOT = "autopilot"
+    """The leader's autopilot health, if the exporter polls it."""
+
+
+Evidence = Mapping[EvidenceSource, bool | None]
+"""The evidence about one voter, by expected source: healthy, unhealthy, or None if the source has no answer."""
+
+
+@dataclass(frozen=True, slots=True)
+class VoterCount:
+    """The number of voters in a cluster: all, proven ``healthy``, and ``unknown``.
+
+    An unknown voter is neither proven healthy nor reported unhealthy.
+    """
+
+    total: int
+    healthy: int
+    unknown: int = 0
+
+    @property
+    def quorum_size(self) -> int:
+        """The number of voters in a majority."""
+        return quorum_size(self.total)
+
+    @property
+    def margin(self) -> int:
+        """The number of healthy voters that can be lost; negative if there are too few already."""
+        return self.healthy - self.quorum_size
+
+
+def quorum_size(voters: int) -> int:
+    """Return the number of voters in a majority of ``voters``."""
+    return voters // 2 + 1
+
+
+def is_proven_healthy(evidence: Evidence, trust_gossip: bool = False) -> bool:
+    """Return whether a voter is proven healthy.
+
+    Every expected source must report it healthy. Gossip must be one of the sources, but is not sufficient
+    alone unless ``trust_gossip`` is set.
+    """
+    sufficient = trust_gossip or len(evidence) > 1
+    return sufficient and EvidenceSource.GOSSIP in evidence and all(evidence.values())
+
+
+def is_unhealthy(evidence: Evidence) -> bool:
+    """Return whether any source reports a voter unhealthy."""
+    return False in evidence.values()
+
+
+def count_voters(all_evidence: Collection[Evidence], trust_gossip: bool = False) -> VoterCount:
+    """Count the voters of a cluster, given the evidence about each voter in any order."""
+    healthy = sum(is_proven_healthy(evidence, trust_gossip) for evidence in all_evidence)
+    unhealthy = sum(is_unhealthy(evidence) for evidence in all_evidence)
+    return VoterCount(len(all_evidence), healthy, len(all_evidence) - healthy - unhealthy)
+
+
+def is_safe(healthy: int, quorum_size: int, counts: bool) -> bool:
+    """Return whether a majority remains after a server stops; ``counts`` if it is one of the ``healthy`` voters."""
+    return healthy - counts >= quorum_size
+
+
+def basis(all_evidence: Collection[Evidence], trust_gossip: bool = False) -> EvidenceSource | None:
+    """Return the weakest source that a healthy voter depends on, or None if no voter is healthy.
+
+    A voter depends on its strongest source. Direct evidence is stronger than autopilot, and autopilot than gossip.
+    """
+    strongest = (max(evidence, key=_STRENGTH) for evidence in all_evidence if is_proven_healthy(evidence, trust_gossip))
+    return min(strongest, key=_STRENGTH, default=None)
+
+
+_STRENGTH = (EvidenceSource.GOSSIP, EvidenceSource.AUTOPILOT, EvidenceSource.DIRECT).index
+
+
+# Collecting the evidence from the views of a cluster.
+
 
 MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
     EvidenceSource.GOSSIP: "no server reports its members",
@@ -115,7 +199,8 @@ def collect_evidence(
     thresholds: Thresholds,
 ) -> Evidence:
     """Return the evidence about a voter; ``leading`` is the view of the leader, None if it is not monitored."""
-    evidence: dict[EvidenceSource, bool | None] = {EvidenceSource.GOSSIP: _gossip_evidence(voter, index)}
+    is_alive = None if index.alive is None else server_key(voter) in index.alive
+    evidence: dict[EvidenceSource, bool | None] = {EvidenceSource.GOSSIP: is_alive}
     monitored = index.views_at_address_of(voter)
     if monitored:
         evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, authoritative, leading, monitored, thresholds)
@@ -136,11 +221,6 @@ def _direct_evidence(
         return None if all(view.is_unproven for view in missing) else False
     proofs = {keeps_up(view, leading, thresholds) for view in monitored}
     return False if False in proofs else None if None in proofs else True
-
-
-def _gossip_evidence(voter: RaftServer, index: Index) -> bool | None:
-    """Return whether all healthy servers that report members see the voter alive; None if there is no such server."""
-    return None if index.alive is None else server_key(voter) in index.alive
 
 
 def _autopilot_evidence(voter: RaftServer, index: Index) -> bool | None:
@@ -165,7 +245,7 @@ def find_lost(
     }
     # Gossip counts only if it leaves a quorum: it comes from a server that reaches its leader, so otherwise it is old.
     lost = {**polled, **in_gossip}
-    return lost if len(views) - len(lost) >= arithmetic.quorum_size(len(views)) else polled
+    return lost if len(views) - len(lost) >= quorum_size(len(views)) else polled
 
 
 def _find_loss_in_gossip(voter: RaftServer, index: Index, *, is_new: bool) -> Loss | None:

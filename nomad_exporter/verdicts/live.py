@@ -4,14 +4,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.polling.snapshot import Snapshot, SourceState
+from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Problem, Thresholds, Verdict, humanize, in_brackets, poll_reason
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict, humanize, in_brackets, poll_reason
 
 
 def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
@@ -20,53 +18,40 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     Only unresponsive polls count as failed. Any HTTP status of Nomad and any TLS error is a response; what somebody
     else returns for the agent is not. If nothing was proven recently, the agent counts as live.
     """
-    problem = find_live_problem(snapshot, now, thresholds)
-    if problem:
-        return problem.to_verdict(Question.LIVE)
-    failures = _recent_failures(snapshot, now, thresholds)
-    doubt = _doubt(snapshot, failures, thresholds)
-    return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
+    if problem := polling_problem(Question.LIVE, snapshot, now, thresholds):
+        return problem
+    is_recent = snapshot.unresponsive_at and now.since(snapshot.unresponsive_at) <= thresholds.stall_timeout
+    failures = snapshot.consecutive_failures if is_recent else 0
+    if failures < thresholds.failure_threshold:
+        doubt = _doubt(snapshot, failures, thresholds)
+        return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
+    failure, message = snapshot[HEALTH].failure, f"{_no_response(snapshot)}."
+    if failure and failure.counts_against_life:
+        return poll_problem(Question.LIVE, failure, message)
+    # The newest failure is the exporter's own, which neither adds to the evidence nor takes it away.
+    return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, message)
 
 
 _RESPONDING = Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.")
 
 
-def find_live_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Problem | None:
-    """Return the problem that decides the verdict; None if there is no problem."""
-    failures = _recent_failures(snapshot, now, thresholds)
-    return polling_problem(snapshot, now, thresholds) or _unresponsive(snapshot, failures, thresholds)
-
-
-def polling_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Problem | None:
-    """Return the problem of the polling itself, which proves nothing about the agent; None if there is no problem."""
+def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+    """Return a verdict if the exporter has not polled the agent recently, else None."""
     last = snapshot.last_poll_ended
     if last is None:
-        return Problem(VerdictReason.STARTING, "The first poll of the agent has not ended yet.")
+        return Verdict(question, VerdictReason.STARTING, "The first poll of the agent has not ended yet.")
     idle = now.since(last)
     if idle > thresholds.stall_timeout:
-        return Problem(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled the agent for {humanize(idle)}.")
+        return Verdict(
+            question, VerdictReason.EXPORTER_STALLED, f"The exporter has not polled the agent for {humanize(idle)}."
+        )
     return None
 
 
-def _recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> int:
-    """Return the number of polls in a row without a response; 0 if the newest of them is too old to prove anything."""
-    at = snapshot.unresponsive_at
-    return snapshot.consecutive_failures if at and now.since(at) <= thresholds.stall_timeout else 0
-
-
-def _unresponsive(snapshot: Snapshot, failures: int, thresholds: Thresholds) -> Problem | None:
-    if failures < thresholds.failure_threshold:
-        return None
-    failure, message = snapshot[HEALTH].failure, f"{_no_response(snapshot)}."
-    # The newest failure may be the exporter's own, which neither adds to the evidence nor takes it away.
-    is_counted = failure is not None and failure.is_unresponsive
-    return poll_problem(failure, message) if is_counted else Problem(VerdictReason.UNRESPONSIVE, message)
-
-
-def poll_problem(failure: Failure | None, message: str) -> Problem:
-    """Return the problem of a failed poll, with the failure's remedy unless the agent merely does not respond."""
+def poll_problem(question: Question, failure: Failure | None, message: str) -> Verdict:
+    """Return the verdict after a failed poll, with the failure's remedy unless the agent merely does not respond."""
     reason = poll_reason(failure) if failure else VerdictReason.POLL_ERROR
-    return Problem(reason, message, failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else "")
+    return Verdict(question, reason, message, failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else "")
 
 
 def _doubt(snapshot: Snapshot, failures: int, thresholds: Thresholds) -> str:
@@ -95,17 +80,15 @@ def is_answered_by_another(snapshot: Snapshot) -> bool:
     if health.failure is None or not health.failure.is_foreign:
         return False
     # Only Nomad responds on its socket. Before 0.7, it has no health endpoint, but responds to others.
-    is_old = health.answered is None and any(_is_answered(state) for state in snapshot.states.values())
+    is_old = health.answered is None and any(
+        state.last and (state.failure is None or state.failure.proves_life) for state in snapshot.states.values()
+    )
     return snapshot.agent.address.scheme != "unix" and not is_old
-
-
-def _is_answered(state: SourceState[Any]) -> bool:
-    return state.last is not None and (state.failure is None or state.failure.is_responsive)
 
 
 def _no_response(snapshot: Snapshot) -> str:
     failures, failure = snapshot.consecutive_failures, snapshot[HEALTH].failure
     polls = "poll" if failures == 1 else f"{failures} polls"
-    if failure and not failure.is_unresponsive:
+    if failure and not failure.counts_against_life:
         return f"No response to the last {polls} before an inconclusive one{in_brackets(failure)}"
     return f"No response to the last {polls}{in_brackets(failure)}"

@@ -1,18 +1,241 @@
-"""The quorum verdict: whether a server's cluster survives without the server."""
+"""The quorum: the state of a cluster's voters, and whether the cluster survives without a server."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from functools import cached_property, partial
 
-from nomad_exporter.nomad.models import RaftServer
-from nomad_exporter.verdicts import arithmetic
-from nomad_exporter.verdicts.arithmetic import EvidenceSource
-from nomad_exporter.verdicts.evidence import Loss
-from nomad_exporter.verdicts.quorum_state import QuorumState
+from nomad_exporter.nomad.models import RaftServer, ServerKey, member_keys, server_key
+from nomad_exporter.nomad.stats import Number
+from nomad_exporter.verdicts.evidence import (
+    Evidence,
+    EvidenceSource,
+    Index,
+    Loss,
+    VoterCount,
+    basis,
+    build_index,
+    collect_evidence,
+    count_voters,
+    find_doubt,
+    find_lost,
+    is_proven_healthy,
+    is_safe,
+    is_unhealthy,
+)
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Problem, Thresholds, Verdict, format_list
-from nomad_exporter.verdicts.view import View
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
+from nomad_exporter.verdicts.view import (
+    MAX_CONFIGURATIONS,
+    Cluster,
+    View,
+    authoritative_view,
+    credible_views,
+    has_conflict,
+    has_lasting_conflict,
+    other_views,
+)
+
+
+class VoterHealth(StrEnum):
+    """The health of a voter: proven healthy, lost, or neither of them."""
+
+    HEALTHY = "healthy"
+    UNHEALTHY = "unhealthy"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True, slots=True)
+class Leader:
+    """The leader of a term: its name as a monitored agent or member, and its RPC address."""
+
+    agent: str
+    address: str
+    term: Number
+
+
+@dataclass(frozen=True, kw_only=True)
+class QuorumState:
+    """The state of a cluster's voters, by the cluster's most authoritative view."""
+
+    count: VoterCount
+    evidence: Mapping[RaftServer, Evidence]
+    """The evidence about each voter."""
+    is_current: bool = True
+    """Whether the view is fresh. The last known Raft configuration is kept, however old."""
+    names: Mapping[RaftServer, str] = field(default_factory=dict)
+    """The name of each voter."""
+    lost: Mapping[RaftServer, Loss] = field(default_factory=dict)
+    """The voters that acknowledge no entry."""
+    unknown: Mapping[RaftServer, str] = field(default_factory=dict)
+    """The voters that are neither proven healthy nor reported unhealthy, each with what is missing."""
+    basis: EvidenceSource | None = None
+    """The weakest evidence source that a healthy voter depends on."""
+    leader: str = ""
+    """The name of the leader; empty if no healthy leader is known."""
+    hanging_leader: RaftServer | None = None
+    """The leader, if its state machine hangs: the cluster takes no writes until this server is stopped."""
+    is_stalled: bool = False
+    """Whether the leader has entries that too few voters acknowledge."""
+    has_conflict: bool = False
+    """Whether healthy servers contradict each other."""
+    has_lasting_conflict: bool = False
+    """Whether they do so for longer than an election explains."""
+    expected: int | None = None
+    """The number of servers in ``bootstrap_expect``."""
+    agents: frozenset[str] = frozenset()
+    """The names of the cluster's monitored servers."""
+    elected: Leader | None = None
+    """The leader of the newest term that a server reports, healthy or not."""
+    oldest_evidence: float | None = None
+    """The age in seconds of the oldest health answer that proves a server healthy."""
+    others: tuple[QuorumState, ...] = ()
+    """The states by the other voters that healthy servers report. A stop must be safe by each of the states."""
+
+    @property
+    def voters_by_health(self) -> Mapping[VoterHealth, int]:
+        """The number of voters by health. A voter that is neither lost nor proven healthy is unknown."""
+        unhealthy = len(self.lost)
+        numbers = (self.count.healthy, unhealthy, self.count.total - self.count.healthy - unhealthy)
+        return dict(zip(VoterHealth, numbers, strict=True))
+
+    @property
+    def is_quorum_lost(self) -> bool:
+        """Whether too few voters are left to acknowledge an entry."""
+        return self.is_stalled or self.count.total - len(self.lost) < self.count.quorum_size
+
+    @property
+    def failure_tolerance(self) -> int | None:
+        """The number of healthy voters that can be lost; negative if quorum is lost, None if it is not known."""
+        unknown = self.voters_by_health[VoterHealth.UNKNOWN]
+        tolerance = self.count.margin + unknown if self.is_quorum_lost or not unknown else None
+        # Not every voter that acknowledges nothing shows it.
+        return min(-1, tolerance or 0) if self.is_stalled else tolerance
+
+    def would_lose(self, server: View, trust_gossip: bool) -> bool:
+        """Return whether stopping ``server`` costs a healthy voter; also True if its identity is unknown."""
+        return server.agent_self.member is None or any(
+            is_proven_healthy(evidence, trust_gossip) for evidence in self._evidence_about(server)
+        )
+
+    def could_lose(self, server: View) -> bool:
+        """Return whether stopping ``server`` would cost a healthy voter if all unknown voters were healthy."""
+        return server.agent_self.member is None or any(
+            not is_unhealthy(evidence) for evidence in self._evidence_about(server)
+        )
+
+    def _evidence_about(self, server: View) -> list[Evidence]:
+        keys = member_keys(server.agent_self.member) if server.agent_self.member else ()
+        return [evidence for key in keys for evidence in self._evidence_by_key.get(key, ())]
+
+    @cached_property
+    def _evidence_by_key(self) -> Mapping[ServerKey, Sequence[Evidence]]:
+        """The evidence by what identifies a voter among the members of gossip."""
+        evidence_by_key: dict[ServerKey, list[Evidence]] = defaultdict(list)
+        for voter, evidence in self.evidence.items():
+            evidence_by_key[server_key(voter)].append(evidence)
+        return evidence_by_key
+
+
+def build_quorum_state(cluster: Cluster, thresholds: Thresholds, has_unidentified: bool = False) -> QuorumState | None:
+    """Build the quorum state of a cluster; return None if no view contains a voter.
+
+    With ``has_unidentified``, some monitored agents have never answered self. A voter that is not monitored under its
+    own name may then be one of these agents.
+    """
+    authoritative = authoritative_view(cluster)
+    if authoritative is None or not authoritative.voters:
+        return None
+    index = build_index(cluster, has_unidentified)
+    state, others = _build(authoritative, cluster, index, thresholds), other_views(cluster, authoritative)
+    if len(others) >= MAX_CONFIGURATIONS:
+        return _contradict(state)
+    return replace(state, others=tuple(_build(view, cluster, index, thresholds) for view in others))
+
+
+def _contradict(state: QuorumState) -> QuorumState:
+    """Return the state of a cluster with too many configurations: a conflict, in which no voter is proven healthy."""
+    doubtful = [voter for voter, evidence in state.evidence.items() if not is_unhealthy(evidence)]
+    return replace(
+        state,
+        has_conflict=True,
+        count=VoterCount(state.count.total, healthy=0, unknown=len(doubtful)),
+        unknown=dict.fromkeys(doubtful, "healthy servers report different voters"),
+        basis=None,
+    )
+
+
+def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thresholds) -> QuorumState:
+    voters, leader = authoritative.voters, find_leader(authoritative, cluster)
+    leading = next((view for view in index.views_of(leader) if view.is_fresh), None) if leader else None
+    evidence = {voter: collect_evidence(voter, authoritative, leading, index, thresholds) for voter in voters}
+    lost = find_lost(authoritative, leading, index, thresholds)
+    return QuorumState(
+        count=count_voters(evidence.values(), thresholds.trust_gossip),
+        evidence=evidence,
+        is_current=authoritative.is_fresh,
+        names={voter: index.name(voter) for voter in voters},
+        lost=lost,
+        unknown={
+            voter: find_doubt(found, index.views_of(voter))
+            for voter, found in evidence.items()
+            if not (is_proven_healthy(found, thresholds.trust_gossip) or is_unhealthy(found))
+        },
+        basis=basis(evidence.values(), thresholds.trust_gossip),
+        leader=_healthy_leader(authoritative, leader, index, evidence),
+        hanging_leader=leader if leader and lost.get(leader) is Loss.HANGING else None,
+        is_stalled=leading is not None and leading.replication is not None and leading.replication.is_stalled,
+        has_conflict=has_conflict(cluster),
+        has_lasting_conflict=has_lasting_conflict(cluster),
+        expected=authoritative.agent_self.bootstrap_expect,
+        agents=frozenset(view.agent for view in cluster),
+        elected=_elected(cluster, index),
+        oldest_evidence=max((view.health_age for view in cluster if view.is_healthy), default=None),
+    )
+
+
+def _healthy_leader(
+    authoritative: View, leader: RaftServer | None, index: Index, evidence: Mapping[RaftServer, Evidence]
+) -> str:
+    """Return the leader's name; empty if the view is not healthy, has no leader, or the leader is unhealthy."""
+    if not authoritative.is_healthy or leader is None or is_unhealthy(evidence[leader]):
+        return ""
+    return index.name(leader)
+
+
+def find_leader(view: View, cluster: Cluster) -> RaftServer | None:
+    """Return the leader that a view reports, as a voter of its Raft configuration; None if there is none."""
+    return next(_possible_leaders(view, cluster), None) if view.leader else None
+
+
+def _possible_leaders(view: View, cluster: Cluster) -> Iterator[RaftServer]:
+    """Yield the voters at the leader's address, those with the ID of a member there, then those that claim to lead."""
+    # The Raft configuration of one or two servers keeps the old address of a server that returned at another one.
+    yield from (voter for voter in view.voters if voter.address == view.leader)
+    voters = {voter.id: voter for voter in view.voters}
+    members = (member for each in cluster for member in each.members if member.address == view.leader)
+    yield from (voters[member.id] for member in members if member.id in voters)
+    leaders = (each for each in cluster if each.agent_self.is_leader and each.term == view.term)
+    yield from (voter for each in leaders for voter in view.voters if each.is_view_of(voter))
+
+
+def _elected(cluster: Cluster, index: Index) -> Leader | None:
+    """Return the leader of the newest term for which a server reports one; None if there is none, or it is dead."""
+    # A candidate that is cut off increases its term alone, and knows no leader.
+    current = [view for view in credible_views(cluster) if view.is_fresh and not view.is_unresponsive and view.leader]
+    newest = max(current, key=lambda view: (view.term, view.is_healthy, view.agent), default=None)
+    leader = find_leader(newest, cluster) if newest else None
+    if leader and any(view.is_unresponsive for view in index.views_of(leader)):
+        return None
+    return Leader(index.name(leader), newest.leader, newest.term) if newest and leader else None
+
+
+# The verdict.
+
 
 NO_CONFIGURATION = "No server of this cluster has recently reported its Raft configuration."
 
@@ -28,24 +251,26 @@ REPAIR_EACH_SERVER = (
 )
 """The remedy if every server responds, and too few acknowledge entries."""
 
+quorum_verdict = partial(Verdict, Question.QUORUM)
+
 
 def quorum(server: View, state: QuorumState | None, thresholds: Thresholds) -> Verdict:
     """Return whether ``server`` may be stopped: its cluster has a leader and enough healthy voters without it."""
     if state is None:
-        return Verdict(Question.QUORUM, VerdictReason.UNKNOWN, NO_CONFIGURATION)
+        return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     problems = (_find_server_problem(server, each, thresholds) for each in (state, *state.others))
     problem = next(filter(None, problems), None)
     if problem:
-        return problem.to_verdict(Question.QUORUM)
+        return problem
     counts = state.would_lose(server, thresholds.trust_gossip)
     remaining = state.count.healthy - counts
     effect = f"{remaining} remain without this server" if counts else "this server is not a healthy voter"
     if _is_hanging_leader(server, state):
         effect = "this server leads and applies nothing, so the cluster takes no writes until it is stopped"
-    return Verdict(Question.QUORUM, VerdictReason.OK, f"Safe to stop: {describe_voters(state, effect)}")
+    return quorum_verdict(VerdictReason.OK, f"Safe to stop: {describe_voters(state, effect)}")
 
 
-def _find_server_problem(server: View, state: QuorumState, thresholds: Thresholds) -> Problem | None:
+def _find_server_problem(server: View, state: QuorumState, thresholds: Thresholds) -> Verdict | None:
     counts = state.would_lose(server, thresholds.trust_gossip)
     effect = "stopping this server would lose quorum" if counts else "too few voters are healthy already"
     is_cure = _is_hanging_leader(server, state)
@@ -58,7 +283,7 @@ def _is_hanging_leader(server: View, state: QuorumState) -> bool:
 
 def find_problem(
     state: QuorumState, effect: str, *, counts: bool, could_count: bool, is_cure: bool = False
-) -> Problem | None:
+) -> Verdict | None:
     """Return why a server may not be stopped; ``effect`` is what its stop would do if too few voters remain.
 
     ``counts`` is whether the server is a healthy voter, ``could_count`` whether it could be one. ``is_cure`` is whether
@@ -67,36 +292,36 @@ def find_problem(
     count = state.count
     if state.has_conflict:
         message = "Do not stop: healthy servers report different leaders or voters."
-        return Problem(VerdictReason.CONFLICTING_VIEWS, message)
+        return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
     if state.is_stalled:
         return _stalled_problem(state)
     if state.is_quorum_lost:
-        return Problem(VerdictReason.QUORUM_LOST, describe_voters(state))
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state))
     if not state.is_current:
-        return Problem(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+        return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     if state.hanging_leader and not is_cure:
-        return _hanging_leader_problem(state.names[state.hanging_leader])
+        leader = state.names[state.hanging_leader]
+        message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
+        remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
+        return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader and not is_cure:
-        return Problem(VerdictReason.NO_LEADER, describe_voters(state, "no healthy leader is known"))
-    if arithmetic.is_safe(count.healthy, count.quorum_size, counts):
+        return quorum_verdict(VerdictReason.NO_LEADER, describe_voters(state, "no healthy leader is known"))
+    if is_safe(count.healthy, count.quorum_size, counts):
         return None
-    if arithmetic.is_safe(count.healthy + count.unknown, count.quorum_size, could_count):
-        return Problem(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), _evidence_remedy(state))
+    if is_safe(count.healthy + count.unknown, count.quorum_size, could_count):
+        sources = [source for evidence in state.evidence.values() for source in evidence]
+        is_alone = sources.count(EvidenceSource.DIRECT) <= 1 and EvidenceSource.AUTOPILOT not in sources
+        remedy = LIST_EVERY_SERVER if is_alone else ""
+        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), remedy)
     message = f"Do not stop: {describe_voters(state, effect)}"
-    return Problem(VerdictReason.WOULD_LOSE_QUORUM, message, _shortage_remedy(state))
+    return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, _shortage_remedy(state))
 
 
-def _stalled_problem(state: QuorumState) -> Problem:
+def _stalled_problem(state: QuorumState) -> Verdict:
     causes = "; ".join(_causes(state))
     message = "Too few voters acknowledge the leader's entries, so the cluster takes no writes"
     message += f" ({causes})." if causes else "."
-    return Problem(VerdictReason.QUORUM_LOST, message, REPAIR_EACH_SERVER)
-
-
-def _hanging_leader_problem(leader: str) -> Problem:
-    message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
-    remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
-    return Problem(VerdictReason.NO_LEADER, message, remedy)
+    return quorum_verdict(VerdictReason.QUORUM_LOST, message, REPAIR_EACH_SERVER)
 
 
 def _shortage_remedy(state: QuorumState) -> str:
@@ -109,7 +334,7 @@ def _shortage_remedy(state: QuorumState) -> str:
     if stuck:
         names = _names(state, stuck)
         return f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
-    if state.count.healthy == state.count.voters:
+    if state.count.healthy == state.count.total:
         return "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
     return ""
 
@@ -119,18 +344,11 @@ def _peer_option(voter: RaftServer) -> str:
     return shlex.quote(f"-peer-address={voter.address}" if voter.id == voter.address else f"-peer-id={voter.id}")
 
 
-def _evidence_remedy(state: QuorumState) -> str:
-    """Return a remedy if the exporter monitors at most one voter and does not poll autopilot; else an empty text."""
-    sources = [source for evidence in state.evidence.values() for source in evidence]
-    is_alone = sources.count(EvidenceSource.DIRECT) <= 1 and EvidenceSource.AUTOPILOT not in sources
-    return LIST_EVERY_SERVER if is_alone else ""
-
-
 def describe_voters(state: QuorumState, effect: str = "") -> str:
     """Format a message such as "1 of 3 voters healthy, 2 needed (s1, s2 are not responding)."."""
     count, expected = state.count, state.expected or 0
-    numbers = f"{count.healthy} of {count.voters} voters healthy, {count.quorum_size} needed"
-    if expected > count.voters:
+    numbers = f"{count.healthy} of {count.total} voters healthy, {count.quorum_size} needed"
+    if expected > count.total:
         numbers += f", {expected} expected"
     causes = "; ".join(_causes(state))
     return f"{numbers}{f'; {effect}' if effect else ''}{f' ({causes})' if causes else ''}."
@@ -138,7 +356,7 @@ def describe_voters(state: QuorumState, effect: str = "") -> str:
 
 def _causes(state: QuorumState) -> Iterator[str]:
     """Yield why some voters are not healthy, with the voters' names."""
-    unhealthy = {voter for voter, evidence in state.evidence.items() if arithmetic.is_unhealthy(evidence)}
+    unhealthy = {voter for voter, evidence in state.evidence.items() if is_unhealthy(evidence)}
     for loss in Loss:
         yield from _cause(state, [voter for voter in unhealthy if state.lost.get(voter) is loss], loss)
     yield from _cause(state, unhealthy - state.lost.keys(), "not ready")

@@ -5,7 +5,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, partial
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -16,7 +16,6 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.live import poll_problem
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import (
-    Problem,
     Thresholds,
     Verdict,
     format_list,
@@ -49,6 +48,8 @@ _SHOWN_BY_SELF = {
 }
 """The problems of each role that Nomad's own health check does not show."""
 
+_not_ready = partial(Verdict, Question.READY)
+
 
 def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     """Return whether the agent can do its work in each of its roles; the first problem decides.
@@ -56,9 +57,8 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     A fault of the exporter is no problem of the agent: what it hides is assumed to be as before, for a limited time, or
     as Nomad's own health check says.
     """
-    problem = find_ready_problem(snapshot, now, thresholds)
-    if problem:
-        return problem.to_verdict(Question.READY)
+    if problem := next(_problems(snapshot, now, thresholds), None):
+        return problem
     health, agent_self = snapshot[HEALTH], snapshot[SELF]
     if health.failure or health.age(now) > thresholds.max_health_age:
         message = f"Ready {humanize(health.age(now))} ago; no poll has succeeded since{in_brackets(health.failure)}."
@@ -76,14 +76,9 @@ def _ready(roles: frozenset[Role]) -> Verdict:
     return Verdict(Question.READY, VerdictReason.OK, message)
 
 
-def find_ready_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Problem | None:
-    """Return the problem that decides the verdict; None if there is no problem."""
-    return next(_problems(snapshot, now, thresholds), None)
-
-
-def _problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Problem]:
+def _problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
     yield from _health_poll_problems(snapshot, now, thresholds)
-    yield from identity_problems(snapshot)
+    yield from identity_problems(Question.READY, snapshot)
     health, agent_self = snapshot[HEALTH].answer, snapshot[SELF].answer
     if health:
         yield from _health_problems(health)
@@ -95,7 +90,7 @@ def _problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Itera
         yield from _client_problems(agent_self, thresholds)
 
 
-def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Problem]:
+def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
     state, evidence = snapshot[HEALTH], snapshot[HEALTH].evidence
     failure = state.failure
     if failure and failure.is_own and evidence and now.since(evidence.ended) <= thresholds.max_age:
@@ -105,26 +100,27 @@ def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Threshol
         elif _is_fault_of_exporter(snapshot, failure):
             return
     if state.last is None:
-        yield Problem(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
+        yield _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
     elif failure:
-        yield poll_problem(failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
+        yield poll_problem(Question.READY, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
     elif state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
         age = humanize(state.age(now))
-        yield Problem(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled /v1/agent/health for {age}.")
+        yield _not_ready(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled /v1/agent/health for {age}.")
 
 
-def identity_problems(snapshot: Snapshot) -> Iterator[Problem]:
-    """Yield the problem of an address at which several agents answer, if it is such an address."""
+def identity_problems(question: Question, snapshot: Snapshot) -> Iterator[Verdict]:
+    """Yield a verdict if several agents answer at the agent's address."""
     if snapshot.identity.has_several:
         ids = format_list([agent_id[:SHORT_ID] for agent_id in reversed(snapshot.identity.ids)])
-        yield Problem(VerdictReason.SEVERAL_AGENTS, f"Several agents answer at the agent's address (IDs {ids}).")
+        message = f"Several agents answer at the agent's address (IDs {ids})."
+        yield Verdict(question, VerdictReason.SEVERAL_AGENTS, message)
 
 
-def _health_problems(health: Health) -> Iterator[Problem]:
+def _health_problems(health: Health) -> Iterator[Verdict]:
     for role, check in sorted(health.plain.checks.items()):
         if not check.ok:
             reason = _health_reason(health, role, check.message)
-            yield Problem(reason, f"The {role}'s health check fails: {check.message}.")
+            yield _not_ready(reason, f"The {role}'s health check fails: {check.message}.")
 
 
 def _health_reason(health: Health, role: Role, message: str) -> VerdictReason:
@@ -135,13 +131,15 @@ def _health_reason(health: Health, role: Role, message: str) -> VerdictReason:
     return next((reason for phrase, reason in phrases if phrase in message.lower()), VerdictReason.UNHEALTHY)
 
 
-def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Problem]:
+def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
     state = snapshot[SELF]
-    if state.failure and _is_token_check_failure(state.failure) and snapshot.roles == {Role.CLIENT}:
+    # With ACLs enabled, a client asks its servers to validate the token. Without a server, it hangs or returns 500.
+    lacks_server = state.failure and (state.failure.reason is FailureReason.TIMEOUT or state.failure.status == 500)
+    if lacks_server and snapshot.roles == {Role.CLIENT}:
         failed = f"The client could not validate the exporter's token{in_brackets(state.failure)}"
-        yield Problem(VerdictReason.SERVERS_UNREACHABLE, f"{failed}: it cannot reach a server.")
+        yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{failed}: it cannot reach a server.")
     elif state.last is None:
-        yield Problem(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
+        yield _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     elif snapshot.history.refused:
         yield _refused_problem(snapshot, snapshot.history.refused)
     elif state.age(now) > thresholds.max_age and not (state.answer and _is_fault_of_exporter(snapshot, state.failure)):
@@ -151,7 +149,7 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
             "; the agent may have restarted since" if state.answered and state.failure and state.failure.is_own else ""
         )
         message = f"No valid response from /v1/agent/self {since}{in_brackets(state.failure)}{restart}."
-        yield poll_problem(state.failure, message)
+        yield poll_problem(Question.READY, state.failure, message)
 
 
 def _is_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
@@ -163,49 +161,44 @@ def _is_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
     return failure.reason is FailureReason.PROXY or not snapshot.history.may_have_restarted
 
 
-def _is_token_check_failure(failure: Failure) -> bool:
-    # With ACLs enabled, a client asks its servers to validate the token. Without a server, it hangs or returns 500.
-    return failure.reason is FailureReason.TIMEOUT or failure.status == 500
-
-
-def _refused_problem(snapshot: Snapshot, refused: Instant) -> Problem:
+def _refused_problem(snapshot: Snapshot, refused: Instant) -> Verdict:
     # An agent that refused a connection is down or has restarted, so its last self answer is no longer valid.
     health, agent_self = snapshot[HEALTH].answered, snapshot[SELF]
     if agent_self.failure and agent_self.last and agent_self.last.began.since(refused) > 0:
         message = (
             f"The agent restarted, and no poll of /v1/agent/self has succeeded since{in_brackets(agent_self.failure)}."
         )
-        return poll_problem(agent_self.failure, message)
+        return poll_problem(Question.READY, agent_self.failure, message)
     if health and health.since(refused) > 0:
-        return Problem(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
+        return _not_ready(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
     message = "The agent refused a connection after its last response from /v1/agent/health."
-    return Problem(VerdictReason.UNRESPONSIVE, message)
+    return _not_ready(VerdictReason.UNRESPONSIVE, message)
 
 
-def _server_problems(agent_self: AgentSelf, thresholds: Thresholds, has_reached_leader: bool) -> Iterator[Problem]:
+def _server_problems(agent_self: AgentSelf, thresholds: Thresholds, has_reached_leader: bool) -> Iterator[Verdict]:
     is_voter_expected = not (agent_self.member and agent_self.member.nonvoter)
     if is_voter_expected and is_nonvoter(agent_self):
         server = find_own_server(agent_self)
         state = f"is a {server.suffrage} in" if server else "is not in"
-        yield Problem(VerdictReason.NOT_YET_VOTER, f"The server {state} its own Raft configuration.")
+        yield _not_ready(VerdictReason.NOT_YET_VOTER, f"The server {state} its own Raft configuration.")
     contact, limit = agent_self.numbers.get("raft.last_contact", 0.0), thresholds.max_leader_contact
     # A healthy answer through the leader is newer evidence than an old last contact.
     if contact > limit and not has_reached_leader:
         message = f"The server last heard from its leader {humanize(contact)} ago (maximum {humanize(limit)})."
-        yield Problem(VerdictReason.LEADER_CONTACT_LOST, message)
+        yield _not_ready(VerdictReason.LEADER_CONTACT_LOST, message)
     lag = apply_lag(agent_self) or 0
     if lag > thresholds.max_apply_lag:
         message = f"The server has {lag} committed entries left to apply (maximum {thresholds.max_apply_lag})."
-        yield Problem(VerdictReason.RAFT_APPLY_LAG, message)
+        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message)
 
 
-def _replication_problems(replication: Replication, thresholds: Thresholds) -> Iterator[Problem]:
+def _replication_problems(replication: Replication, thresholds: Thresholds) -> Iterator[Verdict]:
     if replication.lagging_answers >= thresholds.lagging_answers:
         message = "The server responds, but does not store the entries that its leader commits."
-        yield Problem(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
+        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
     if replication.is_hanging:
         message = "The server responds, but its state machine applies nothing."
-        yield Problem(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)
+        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)
 
 
 def _has_reached_leader_since(snapshot: Snapshot) -> bool:
@@ -222,13 +215,13 @@ def apply_lag(agent_self: AgentSelf) -> int | None:
     return None if committed is None or applied is None else max(0, int(committed - applied))
 
 
-def _client_problems(agent_self: AgentSelf, thresholds: Thresholds) -> Iterator[Problem]:
+def _client_problems(agent_self: AgentSelf, thresholds: Thresholds) -> Iterator[Verdict]:
     ttl, heartbeat = agent_self.numbers.get("client.heartbeat_ttl"), agent_self.numbers.get("client.last_heartbeat")
     grace = thresholds.heartbeat_grace
     if ttl is None:
-        yield Problem(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
+        yield _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
     # Both numbers are from one answer, and the answer's age is not added: a client sends its heartbeat as the TTL ends.
     elif heartbeat is not None and heartbeat > ttl + grace:
         limits = f"TTL {humanize(ttl)}, grace {humanize(grace)}"
         message = f"The client's last heartbeat was {humanize(heartbeat)} ago ({limits})."
-        yield Problem(VerdictReason.SERVERS_UNREACHABLE, message)
+        yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)

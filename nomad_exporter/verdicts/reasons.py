@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
-from nomad_exporter.polling.identity import RECOVERY_ANSWERS
+from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 
 
 class Question(StrEnum):
@@ -46,8 +46,12 @@ class VerdictReason(StrEnum):
     WOULD_LOSE_QUORUM = "would_lose_quorum"
 
 
+NOT_POLLED_REASONS = (VerdictReason.STARTING, VerdictReason.EXPORTER_STALLED)
+"""The reasons that only say that polls are missing."""
+
+
 @dataclass(frozen=True, slots=True)
-class Remedy:
+class ReasonRow:
     """The meaning of a reason and what to do about it, in plain sentences.
 
     ``questions`` are those that the reason may answer, ``yes`` those of them that it answers with yes. A reason that is
@@ -65,36 +69,36 @@ class Remedy:
 _LIVE, _READY, _QUORUM = (Question.LIVE,), (Question.READY,), (Question.QUORUM,)
 _ALL = tuple(Question)
 
-VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
-    VerdictReason.OK: Remedy(_ALL, "No problem was found.", "None.", yes=_ALL),
-    VerdictReason.NOT_A_VOTER: Remedy(
+VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
+    VerdictReason.OK: ReasonRow(_ALL, "No problem was found.", "None.", yes=_ALL),
+    VerdictReason.NOT_A_VOTER: ReasonRow(
         _QUORUM,
         "The agent is a client, and no quorum depends on it.",
         "None for the servers. If allocations must move first, drain the node (nomad node drain -enable).",
         yes=_QUORUM,
     ),
-    VerdictReason.STARTING: Remedy(
+    VerdictReason.STARTING: ReasonRow(
         _ALL,
         "The exporter or the agent has just started, and not every poll that the verdict needs has ended. Nothing "
         "proves that the agent is dead, so the agent counts as live; nothing else is known about it.",
         "Wait a few seconds. If the reason persists, check the exporter's log for failed polls.",
         yes=_LIVE,
     ),
-    VerdictReason.EXPORTER_STALLED: Remedy(
+    VerdictReason.EXPORTER_STALLED: ReasonRow(
         _ALL,
         "The exporter has stopped polling the agent. The fault is the exporter's, so the agent counts as live; nothing "
         "else is known about it.",
         "Check /-/healthy and the log of the exporter, then restart the exporter, not the agent.",
         yes=_LIVE,
     ),
-    VerdictReason.UNRESPONSIVE: Remedy(
+    VerdictReason.UNRESPONSIVE: ReasonRow(
         (Question.LIVE, Question.READY),
         "The agent refuses or closes connections, or its polls time out. One failed poll makes the agent not ready; "
         "--verdict.failure-threshold failed polls in a row make it not live.",
         "Check the agent's process (systemctl status nomad) and log, then start or restart the agent. If the process "
         "is healthy, check the network between the exporter and the agent.",
     ),
-    VerdictReason.POLL_ERROR: Remedy(
+    VerdictReason.POLL_ERROR: ReasonRow(
         (Question.LIVE, Question.READY),
         "A poll that the verdict needs failed, although the agent may be healthy: for example, a certificate or the "
         "token was rejected, a host name was not resolved, or the response was not Nomad's. The agent is not live only "
@@ -103,7 +107,7 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         "does not help, unless the failure is gateway and the agent is down.",
         conclusive=False,
     ),
-    VerdictReason.SEVERAL_AGENTS: Remedy(
+    VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
         "Different agents answer at the agent's address, as behind a load balancer or a DNS name of several agents: "
         "the ID of an earlier agent has returned. The answers are not from one agent, so they cannot be evaluated.",
@@ -112,32 +116,32 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         f"after {RECOVERY_ANSWERS} answers to self in a row from one agent.",
         conclusive=False,
     ),
-    VerdictReason.NO_LEADER: Remedy(
+    VerdictReason.NO_LEADER: ReasonRow(
         (Question.READY, Question.QUORUM),
         "The server knows no leader, or the leader that it knows is not healthy: for example, it responds but applies "
         "nothing.",
         "Wait a few seconds for an election. If the reason persists, check which servers are down or cut off (nomad "
         "server members) and bring them back. Do not restart servers that are running.",
     ),
-    VerdictReason.LEADER_UNREACHABLE: Remedy(
+    VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
         "The server knows a leader but cannot reach it.",
         "Wait a few seconds for an election. If the reason persists, check the leader (nomad server members), then the "
         "network from this server to the leader's RPC port (4647).",
     ),
-    VerdictReason.SERVERS_UNREACHABLE: Remedy(
+    VerdictReason.SERVERS_UNREACHABLE: ReasonRow(
         _READY,
         "The client cannot reach a server: it knows none, it cannot validate a token, or its last heartbeat is older "
         "than its TTL plus --verdict.heartbeat-grace.",
         "Check that the servers are up (nomad server members), then the network from the client to their RPC port "
         "(4647). Nomad's own health check may still report the client as healthy.",
     ),
-    VerdictReason.UNHEALTHY: Remedy(
+    VerdictReason.UNHEALTHY: ReasonRow(
         _READY,
         "The agent reports itself as unhealthy, for the cause quoted in the message.",
         "Check the agent's log (journalctl -u nomad) for the cause quoted in the message.",
     ),
-    VerdictReason.NOT_YET_VOTER: Remedy(
+    VerdictReason.NOT_YET_VOTER: ReasonRow(
         _READY,
         "The server is not a voter in its own Raft configuration, although it should be. After a restart, this is "
         "normal for about 15 seconds. During an upgrade migration of Nomad Enterprise it is normal for longer: new "
@@ -145,12 +149,12 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         "Wait 15 seconds, or for the end of an upgrade migration. If the reason persists, check whether the server is "
         "a peer (nomad operator raft list-peers), then the leader's log.",
     ),
-    VerdictReason.LEADER_CONTACT_LOST: Remedy(
+    VerdictReason.LEADER_CONTACT_LOST: ReasonRow(
         _READY,
         "The server has not heard from its leader within --verdict.max-leader-contact.",
         "Find the leader (nomad server members). Check the network between it and this server, and the load of both.",
     ),
-    VerdictReason.RAFT_APPLY_LAG: Remedy(
+    VerdictReason.RAFT_APPLY_LAG: ReasonRow(
         _READY,
         "The server responds, but does not keep up with its leader: it does not store what the leader commits, as with "
         "a full disk, its state machine hangs, or it has more than --verdict.max-apply-lag committed entries left to "
@@ -158,20 +162,20 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log and its "
         "load. Stop no other server before.",
     ),
-    VerdictReason.NOT_REGISTERED: Remedy(
+    VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,
         "The client has not registered with a server since it started.",
         "Wait a few seconds. If the reason persists, check the client's server addresses (nomad node config -servers) "
         "and the network to them.",
     ),
-    VerdictReason.UNKNOWN: Remedy(
+    VerdictReason.UNKNOWN: ReasonRow(
         _QUORUM,
         "No server of the agent's cluster has recently reported its Raft configuration.",
         "Check why polls of self and members fail: the exporter's log has each failure with its remedy. Do not stop "
         "the server meanwhile.",
         conclusive=False,
     ),
-    VerdictReason.CONFLICTING_VIEWS: Remedy(
+    VerdictReason.CONFLICTING_VIEWS: ReasonRow(
         _QUORUM,
         "Healthy servers reported different leaders or voters in two polls in a row, or more than four sets of voters "
         "at once.",
@@ -179,13 +183,13 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         "Otherwise compare the peers on each server (nomad operator raft list-peers -stale). If they differ, the "
         "cluster may have split in two: stop no server until the servers agree.",
     ),
-    VerdictReason.QUORUM_LOST: Remedy(
+    VerdictReason.QUORUM_LOST: ReasonRow(
         _QUORUM,
         "Too few voters acknowledge entries for a quorum. The cluster takes no writes until more voters return.",
         "Stop no server. Bring back the voters that the message names. If they are lost for good, follow Nomad's "
         "outage recovery guide (raft/peers.json).",
     ),
-    VerdictReason.INSUFFICIENT_EVIDENCE: Remedy(
+    VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,
         "Too few voters are proven healthy, although the others may be: a source of evidence has no answer, the leader "
         "is not monitored, a server seems to be behind, or gossip is the only evidence, which is up to 47 seconds old.",
@@ -195,7 +199,7 @@ VERDICT_REASONS: Mapping[VerdictReason, Remedy] = {
         "whether a server still stores entries.",
         conclusive=False,
     ),
-    VerdictReason.WOULD_LOSE_QUORUM: Remedy(
+    VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(
         _QUORUM,
         "Without the server, too few healthy voters would remain. One or two voters are never enough.",
         "Do not stop the server before the unhealthy voters that the message names are back, or new servers are added.",

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import islice
 
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
+from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, VERDICT_REASONS, Question, VerdictReason
 
 HEALTH_AGE_INTERVALS = 3
 """The maximum age of a health answer, in health intervals."""
@@ -92,25 +92,19 @@ class Verdict:
     @property
     def is_assumed(self) -> bool:
         """Whether the answer is yes only because nothing speaks against it."""
-        return self.ok and self.reason in (VerdictReason.STARTING, VerdictReason.EXPORTER_STALLED)
+        return self.ok and self.reason in NOT_POLLED_REASONS
 
     @property
     def remedy(self) -> str:
         """What to do about the reason."""
         return self.own_remedy or VERDICT_REASONS[self.reason].remedy
 
-
-@dataclass(frozen=True, slots=True)
-class Problem:
-    """A reason why a verdict is not simply ``ok``, and a message for people; ``own_remedy`` as in ``Verdict``."""
-
-    reason: VerdictReason
-    message: str
-    own_remedy: str = ""
-
-    def to_verdict(self, question: Question) -> Verdict:
-        """Return the verdict on ``question`` that this problem causes."""
-        return Verdict(question, self.reason, self.message, self.own_remedy)
+    def is_proven(self, failures: Collection[Failure]) -> bool:
+        """Return whether the verdict says something about the agent, although it rests on these failed polls."""
+        if self.ok or not failures or VERDICT_REASONS[self.reason].conclusive:
+            return True
+        # A response that is not Nomad's leaves open whether the agent lives, but shows that it cannot be used.
+        return not all(each.is_own or (self.question is Question.LIVE and each.is_foreign) for each in failures)
 
 
 def humanize(seconds: float) -> str:
@@ -121,7 +115,7 @@ def humanize(seconds: float) -> str:
 def poll_reason(failure: Failure) -> VerdictReason:
     """Return the reason of a verdict that a failed poll caused."""
     # The response of a gateway leaves open whether the agent or the gateway is at fault.
-    is_unresponsive = failure.is_unresponsive and failure.reason is not FailureReason.GATEWAY
+    is_unresponsive = failure.counts_against_life and failure.reason is not FailureReason.GATEWAY
     return VerdictReason.UNRESPONSIVE if is_unresponsive else VerdictReason.POLL_ERROR
 
 

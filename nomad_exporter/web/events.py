@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.polling.events import Event as Kind
+from nomad_exporter.polling.transitions import Event as Kind
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, DatedLine, Line
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import VerdictReason

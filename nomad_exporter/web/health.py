@@ -21,16 +21,9 @@ from nomad_exporter.polling.snapshot import SourceState
 from nomad_exporter.server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.report import (
-    age,
-    build_cluster_report,
-    build_report,
-    clusters_to_dict,
-    clusters_with_quorum,
-    summarize,
-    to_dict,
-)
+from nomad_exporter.verdicts.report import age, build_cluster_report, build_report, clusters_with_quorum
 from nomad_exporter.verdicts.verdict import format_list
 from nomad_exporter.web.site import (
     Site,

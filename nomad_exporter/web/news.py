@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.verdicts.condition import Tone, cluster_tone
 from nomad_exporter.verdicts.evidence import Loss
 from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.verdicts.verdict import format_list
 
 NO_OTHER = ": no other server may stop"
@@ -17,14 +17,14 @@ def cluster_news(name: str, cluster: ClusterState) -> str:
     """Return what an operator must know first of the cluster with this ``name``; empty if it has no status."""
     if cluster.status is None:
         return ""
-    return f"{name} works" if cluster_tone(cluster) is Tone.OK else name + _NEWS[cluster.status](cluster)
+    return f"{name} works" if cluster.tone is Tone.OK else name + _NEWS[cluster.status](cluster)
 
 
 def _quorum_lost(cluster: ClusterState) -> str:
     losses = list(cluster.quorum.lost.values()) if cluster.quorum else []
     if cluster.quorum is None or set(losses) != {Loss.UNRESPONSIVE}:
         return " has no quorum: too few servers store entries"
-    voters = cluster.quorum.count.voters
+    voters = cluster.quorum.count.total
     responding = voters - len(losses)
     return f" has no quorum: {responding} of {voters} servers {'responds' if responding == 1 else 'respond'}"
 

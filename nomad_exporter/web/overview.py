@@ -1,4 +1,4 @@
-"""What the status page shows: clusters, and agents by condition and problem, the worst first."""
+"""What the status page shows: clusters, and agents by state and problem, the worst first."""
 
 from __future__ import annotations
 
@@ -9,11 +9,10 @@ from dataclasses import dataclass
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.changes import Known
+from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.condition import AGENT_TONES, Condition, Tone, find_condition
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
 from nomad_exporter.web.strips import agent_strip, cluster_strip
 
@@ -21,27 +20,21 @@ MAX_ROWS = 25
 """How many agents of a group are listed; the others are counted."""
 
 
-def condition_of(evaluation: Evaluation) -> Condition:
-    """Return the condition of an agent."""
-    verdicts = evaluation.verdicts
-    return find_condition(evaluation.snapshot, verdicts[Question.LIVE].reason, verdicts[Question.READY].reason)
-
-
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """Which agents the page lists: those of any of these clusters, roles and conditions; empty for all."""
+    """Which agents the page lists: those of any of these clusters, roles and states; empty for all."""
 
     clusters: frozenset[str] = frozenset()
     roles: frozenset[Role] = frozenset()
-    conditions: frozenset[Condition] = frozenset()
+    states: frozenset[AgentState] = frozenset()
 
     def has_cluster(self, name: str) -> bool:
         """Return whether a cluster name is selected."""
         return not self.clusters or name in self.clusters
 
-    def has_condition(self, condition: Condition) -> bool:
-        """Return whether a condition is selected."""
-        return not self.conditions or condition in self.conditions
+    def has_state(self, state: AgentState) -> bool:
+        """Return whether a state is selected."""
+        return not self.states or state in self.states
 
     def includes(self, snapshot: Snapshot) -> bool:
         """Return whether cluster and role of an agent are selected."""
@@ -50,12 +43,12 @@ class Selection:
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The agents of one condition whose first problem has the same reason and remedy, if they have a problem.
+    """The agents of one state whose first problem has the same reason and remedy, if they have a problem.
 
     ``rows`` are the lines of the first of them, ``total`` is the number of all.
     """
 
-    condition: Condition
+    state: AgentState
     problem: Explanation | None
     total: int
     rows: tuple[AgentRow, ...]
@@ -63,14 +56,14 @@ class Group:
     @property
     def tone(self) -> Tone:
         """The colour of the group."""
-        return AGENT_TONES[self.condition]
+        return self.state.tone
 
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """The content of the status page; ``counts`` are the numbers of agents by condition, whichever are selected."""
+    """The content of the status page; ``counts`` are the numbers of agents by state, whichever are selected."""
 
-    counts: Mapping[Condition, int]
+    counts: Mapping[AgentState, int]
     clusters: tuple[ClusterRow, ...]
     groups: tuple[Group, ...]
 
@@ -86,8 +79,8 @@ class Overview:
 
     @property
     def _agents_tone(self) -> Tone:
-        worst = next((AGENT_TONES[condition] for condition in Condition if self.counts[condition]), Tone.OK)
-        is_some_live = self.counts[Condition.NOT_LIVE] < self.total
+        worst = next((state.tone for state in AgentState if self.counts[state]), Tone.OK)
+        is_some_live = self.counts[AgentState.NOT_LIVE] < self.total
         return Tone.WARN if worst is Tone.BAD and is_some_live else worst
 
     @property
@@ -104,19 +97,19 @@ class Overview:
 
     @property
     def _agents_news(self) -> str:
-        """The worst condition with the number of its agents, or the name of the only one; empty if all are ready."""
+        """The worst state with the number of its agents, or the name of the only one; empty if all are ready."""
         only = self.only_agent
         if only and self.total == 1:
-            return f"{only.name} is {self.groups[0].condition.text}"
-        worst = next((condition for condition in Condition if self.counts[condition]), Condition.READY)
+            return f"{only.name} is {self.groups[0].state.text}"
+        worst = next((state for state in AgentState if self.counts[state]), AgentState.READY)
         number = self.counts[worst]
         are = "agent is" if number == 1 else "agents are"
-        return "" if worst is Condition.READY else f"{number} {are} {worst.text}"
+        return "" if worst is AgentState.READY else f"{number} {are} {worst.text}"
 
     @property
     def summary(self) -> str:
         """How many agents are ready."""
-        return f"{self.counts[Condition.READY]} of {self.total} agents ready"
+        return f"{self.counts[AgentState.READY]} of {self.total} agents ready"
 
     @property
     def duration(self) -> str:
@@ -135,7 +128,7 @@ def build_overview(
     evaluations: Iterable[Evaluation],
     clusters: Collection[ClusterState],
     selection: Selection,
-    known: Known,
+    known: FleetState,
     now: Instant,
     *,
     has_all: bool = False,
@@ -145,42 +138,42 @@ def build_overview(
 
     With ``has_all``, every selected agent is listed; with ``has_clusters``, every selected cluster.
     """
-    agents = [(condition_of(each), each) for each in evaluations if selection.includes(each.snapshot)]
-    counts = Counter(condition for condition, _ in agents)
-    chosen = [(condition, each) for condition, each in agents if selection.has_condition(condition)]
+    agents = [(each.state, each) for each in evaluations if selection.includes(each.snapshot)]
+    counts = Counter(state for state, _ in agents)
+    chosen = [(state, each) for state, each in agents if selection.has_state(state)]
     shown = [cluster for cluster in clusters if has_clusters and selection.has_cluster(cluster.name)]
     rows = [cluster_row(cluster, cluster_strip(cluster, known, now)) for cluster in shown]
     leaders = {cluster.leader.agent for cluster in clusters if cluster.leader}
 
-    def build_row(condition: Condition, evaluation: Evaluation, problems: _Problems) -> AgentRow:
-        strip = agent_strip(evaluation.snapshot, condition, known, now)
+    def build_row(state: AgentState, evaluation: Evaluation, problems: _Problems) -> AgentRow:
+        strip = agent_strip(evaluation.snapshot, state, known, now)
         return agent_row(evaluation, problems, strip, now, is_leader=evaluation.snapshot.agent.name in leaders)
 
     return Overview(
-        counts={condition: counts[condition] for condition in Condition},
+        counts={state: counts[state] for state in AgentState},
         clusters=tuple(sorted(rows, key=lambda row: list(Tone).index(row.tone))),
         groups=tuple(_groups(chosen, build_row, None if has_all else MAX_ROWS)),
     )
 
 
 _Problems = tuple[Explanation, ...]
-_BuildRow = Callable[[Condition, Evaluation, _Problems], AgentRow]
+_BuildRow = Callable[[AgentState, Evaluation, _Problems], AgentRow]
 
 
-def _groups(agents: Iterable[tuple[Condition, Evaluation]], build_row: _BuildRow, limit: int | None) -> list[Group]:
+def _groups(agents: Iterable[tuple[AgentState, Evaluation]], build_row: _BuildRow, limit: int | None) -> list[Group]:
     """Return the groups of agents, the worst first, and servers before clients; ``limit`` is that of their rows."""
-    members: dict[tuple[Condition, str, str], list[tuple[Evaluation, _Problems]]] = {}
-    for condition, evaluation in sorted(agents, key=lambda each: Role.SERVER not in each[1].snapshot.known_roles):
+    members: dict[tuple[AgentState, str, str], list[tuple[Evaluation, _Problems]]] = {}
+    for state, evaluation in sorted(agents, key=lambda each: Role.SERVER not in each[1].snapshot.known_roles):
         problems = find_problems(evaluation)
         first = (problems[0].reason, problems[0].remedy) if problems else ("", "")
-        members.setdefault((condition, *first), []).append((evaluation, problems))
+        members.setdefault((state, *first), []).append((evaluation, problems))
     groups = [
         Group(
-            condition,
+            state,
             problem=each[0][1][0] if each[0][1] else None,
             total=len(each),
-            rows=tuple(build_row(condition, evaluation, problems) for evaluation, problems in each[:limit]),
+            rows=tuple(build_row(state, evaluation, problems) for evaluation, problems in each[:limit]),
         )
-        for (condition, *_), each in members.items()
+        for (state, *_), each in members.items()
     ]
-    return sorted(groups, key=lambda group: (list(Condition).index(group.condition), group.problem is None))
+    return sorted(groups, key=lambda group: (list(AgentState).index(group.state), group.problem is None))

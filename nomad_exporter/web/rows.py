@@ -7,14 +7,13 @@ from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure
-from nomad_exporter.nomad.nodes import NODE_STATUSES, Nodes
 from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.cluster import AgentState, ClusterState, cluster_verdict
-from nomad_exporter.verdicts.condition import Tone, cluster_tone
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.quorum_state import VoterHealth
+from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.verdicts.verdict import format_list, poll_reason
 from nomad_exporter.web.names import cluster_name
 from nomad_exporter.web.news import cluster_news
@@ -100,7 +99,7 @@ def cluster_row(cluster: ClusterState, strip: Strip) -> ClusterRow:
         full_name=cluster.full_name,
         message=verdict.message,
         status=str(status or ""),
-        tone=cluster_tone(cluster),
+        tone=cluster.tone,
         news=cluster_news(name, cluster),
         strip=strip,
         leader=cluster.leader.agent if cluster.leader else "",
@@ -117,7 +116,7 @@ def _voters(cluster: ClusterState) -> str:
     quorum = cluster.quorum
     if quorum is None:
         return ""
-    return f"{quorum.voters[VoterHealth.HEALTHY]} of {quorum.count.voters} healthy, {quorum.count.quorum_size} needed"
+    return f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
 
 
 def _nodes(nodes: Nodes) -> str:

@@ -11,7 +11,7 @@ from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.polling.store import Entry, Store
 from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.changes import DatedLine, Known
+from nomad_exporter.verdicts.changes import DatedLine, FleetState
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
@@ -39,7 +39,7 @@ class Site:
     _: KW_ONLY
     reload: Callable[[], Future[None]] | None = None
     recent_changes: Callable[[], Sequence[DatedLine]] = tuple
-    known: Callable[[], Known] = Known
+    known: Callable[[], FleetState] = FleetState
 
     def is_polling(self, now: Instant) -> bool:
         """Return whether polls start or end as often as they are due; their outcome does not matter."""

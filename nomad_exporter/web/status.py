@@ -12,8 +12,7 @@ from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.condition import Condition
-from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.events import ChangeRow, recent_changes
 from nomad_exporter.web.facts import agent_facts
@@ -104,7 +103,7 @@ def _selection(site: Site, request: Request) -> Selection:
     return Selection(
         frozenset(parameters.get("cluster", [])),
         _values(Role, "role", parameters),
-        _values(Condition, "state", parameters),
+        _values(AgentState, "state", parameters),
     )
 
 
@@ -161,7 +160,7 @@ def _filters(site: Site, request: Request, overview: Overview) -> Mapping[str, S
     if request.query_params.get("agent"):
         return {}
     names = list(dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries()))[:MAX_CLUSTER_LINKS]
-    states = {str(state): f"{overview.counts[state]} {state.text}" for state in Condition}
+    states = {str(state): f"{overview.counts[state]} {state.text}" for state in AgentState}
     filters = {
         "State": _choices(request, "state", {"": f"all {overview.total}", **states}),
         "Role": _choices(request, "role", {"": "all", **{str(role): f"{role}s" for role in Role}}),

@@ -7,14 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.condition import Condition, ready_state
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.finding import Finding, format_lines, to_plain_text
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.output import format_lines, to_plain_text
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.verdict import format_list
 from nomad_exporter.web.events import ChangeRow
-from nomad_exporter.web.overview import Overview, Selection, condition_of
+from nomad_exporter.web.overview import Overview, Selection
 
 MAX_WIDTH = 120
 """The maximum width of the lines that no program reads."""
@@ -31,17 +30,15 @@ def render_text(
     now: Instant,
 ) -> Response:
     """Return the clusters, then whether each agent is ready, the worst first, then what happened."""
-    findings = [
-        Finding(
-            ready_state(each.snapshot, each.verdicts[Question.READY].reason), build_report(each, Question.READY, now)
-        )
+    reports = [
+        build_report(each, Question.READY, now, is_proven=each.is_readiness_known)
         for each in evaluations
-        if selection.includes(each.snapshot) and selection.has_condition(condition_of(each))
+        if selection.includes(each.snapshot) and selection.has_state(each.state)
     ]
     blocks = (
         [
             *_clusters(overview),
-            *([format_lines(Question.READY, findings)] if findings else []),
+            *([format_lines(Question.READY, reports)] if reports else []),
         ],
         _section(LEGEND, _strips(overview)),
         _section("Recent changes:", map(_change, changes)),
@@ -99,8 +96,8 @@ def _strips(overview: Overview) -> Iterator[str]:
     """Yield the strips of the clusters, and of the agents that are not ready or were not."""
     rows = [(row.name, row.status.replace("_", " "), row.strip) for row in overview.clusters if row.status]
     for group in overview.groups:
-        agents = [row for row in group.rows if group.condition is not Condition.READY or row.strip.hour.has_trouble]
-        rows += [(row.name, group.condition.text, row.strip) for row in agents]
+        agents = [row for row in group.rows if group.state is not AgentState.READY or row.strip.hour.has_trouble]
+        rows += [(row.name, group.state.text, row.strip) for row in agents]
     for name, state, strip in rows:
         yield f"[{strip.hour.characters}] {name} {state} {strip.duration}".rstrip()
 

@@ -9,16 +9,16 @@ from itertools import groupby
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.changes import Known
+from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.condition import AGENT_TONES, Condition, Tone, cluster_tone
-from nomad_exporter.verdicts.timeline import LEVELS, UNSEEN, Timeline
+from nomad_exporter.verdicts.evaluate import AgentState
+from nomad_exporter.verdicts.timeline import LEVELS, UNSEEN, Timeline, Tone
 from nomad_exporter.web.times import span_text
 
 Texts = tuple[str, ...]
 """What the tones mean, the worst first."""
 
-AGENT_TEXTS: Texts = tuple(condition.text for condition in Condition)
+AGENT_TEXTS: Texts = tuple(state.text for state in AgentState)
 CLUSTER_TEXTS: Texts = ("not working", "impaired", "unknown", "working")
 
 CHARACTERS: Mapping[Tone | None, str] = {None: " ", Tone.BAD: "X", Tone.WARN: "!", Tone.UNKNOWN: "?", Tone.OK: "."}
@@ -58,20 +58,20 @@ class Strip:
     duration: str
 
 
-def agent_strip(snapshot: Snapshot, condition: Condition, known: Known, now: Instant) -> Strip:
-    """Return the strip of an agent in this condition."""
+def agent_strip(snapshot: Snapshot, state: AgentState, known: FleetState, now: Instant) -> Strip:
+    """Return the strip of an agent in this state."""
     agent = known.agents.get(snapshot.agent.name)
     timeline = agent.timeline if agent else UNSEEN
-    # The condition may be newer than the timeline.
-    newest = timeline.after(condition, AGENT_TONES[condition] if snapshot.is_polled else None, now)
+    # The state may be newer than the timeline.
+    newest = timeline.after(state, state.tone if snapshot.is_polled else None, now)
     return build_strip(newest, AGENT_TEXTS, now)
 
 
-def cluster_strip(cluster: ClusterState, known: Known, now: Instant) -> Strip:
+def cluster_strip(cluster: ClusterState, known: FleetState, now: Instant) -> Strip:
     """Return the strip of a cluster; it is empty if only clients are monitored."""
     before = known.clusters.get((cluster.name, cluster.region))
     timeline = before.timeline if before else UNSEEN
-    newest = timeline.after(cluster.status, cluster_tone(cluster), now) if cluster.status else timeline
+    newest = timeline.after(cluster.status, cluster.tone, now) if cluster.status else timeline
     return build_strip(newest, CLUSTER_TEXTS, now)
 
 

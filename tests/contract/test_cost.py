@@ -14,7 +14,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF
 from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
 from nomad_exporter.polling.snapshot import Reading
 from nomad_exporter.polling.store import Store
-from nomad_exporter.verdicts.changes import Known
+from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
 from tests.support.pages import NOW, get, handle, site_of
@@ -70,14 +70,14 @@ ATTEMPTS: Mapping[str, Callable[[int], Bodies]] = {
 def poll_and_serve(bodies: Bodies) -> None:
     """Decode the answers of three agents twice, and evaluate and render every page."""
     store: Store[Any] = Store(FLEET, render_agent)
-    known = Known()
+    known = FleetState()
     for _ in range(2):
         for agent in FLEET:
             for source in SOURCES:
                 body = bodies.get(source.path, DEFAULTS[source.path])
                 store.record(agent, Reading(source, source.read(Reply(200, body)), NOW, 0.0))
         fleet = [entry.snapshot for entry in store.entries()]
-        known = known.after(fleet, store.polled_clusters, NOW, WITH_AUTOPILOT)
+        known = next_state(known, fleet, store.polled_clusters, NOW, WITH_AUTOPILOT)
     site = site_of(store, WITH_AUTOPILOT)
     for path in ("/metrics", "/health/quorum", "/health/quorum?agent=a0", "/"):
         assert handle(site, get(path), NOW).status_code in (200, 503)

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.check import findings
+from nomad_exporter.check import reports
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -22,7 +22,7 @@ from nomad_exporter.polling.poller import JobOutcome
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.store import Store
 from nomad_exporter.polling.timetable import PollJob, Timetable
-from nomad_exporter.verdicts.changes import Known, changes
+from nomad_exporter.verdicts.changes import FleetState, changes, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import HEALTHY, health
@@ -117,19 +117,19 @@ def open_page(target: str, fleet: Fleet, **headers: str) -> None:
 
 
 def check(question: str, fleet: Fleet) -> None:
-    findings.format_json(question, findings.check(question, fleet.snapshots, (), NOW, THRESHOLDS))
+    reports.format_json(question, reports.check(question, fleet.snapshots, (), NOW, THRESHOLDS))
 
 
 def check_named_agents(fleet: Fleet) -> None:
     names = [agent.name for agent in fleet.answers]
-    findings.check("quorum", fleet.snapshots, names, NOW, THRESHOLDS)
+    reports.check("quorum", fleet.snapshots, names, NOW, THRESHOLDS)
 
 
 def log_changes(fleet: Fleet) -> None:
     """Find the changes from nothing to the polled fleet, and from then on until every answer is too old."""
-    known = Known()
+    known = FleetState()
     for now in (NOW, NOW + 60.0):
-        before, known = known, known.after(fleet.snapshots, fleet.store.polled_clusters, now, THRESHOLDS)
+        before, known = known, next_state(known, fleet.snapshots, fleet.store.polled_clusters, now, THRESHOLDS)
         list(changes(before, known))
 
 

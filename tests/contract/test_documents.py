@@ -21,13 +21,14 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.tls import Certificates
-from nomad_exporter.polling.events import Event
-from nomad_exporter.polling.identity import PROOFS
+from nomad_exporter.polling.history import PROOFS
 from nomad_exporter.polling.poller import poll
 from nomad_exporter.polling.store import Store
+from nomad_exporter.polling.transitions import Event
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.verdicts.output import to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
-from nomad_exporter.verdicts.report import Report, to_dict
+from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_sim.faults import FAULTS
 from tests.support.pages import page_of
@@ -209,7 +210,9 @@ def test_verdict_example_is_real() -> None:
     [example] = map(json.loads, blocks("docs/health.md", "json"))
     reason = next(reason for reason in VERDICT_REASONS if reason == example["reason"])
     verdict, labels = Verdict(Question.QUORUM, reason, example["message"]), {"agent": example["agent"]}
-    report = Report(example["agent"], verdict, labels=labels, details=example["details"], ages=example["ages"])
+    report = Report(
+        example["agent"], verdict, CheckState.CRITICAL, labels=labels, details=example["details"], ages=example["ages"]
+    )
 
     assert example == {"verdict": "quorum", **to_dict(report)}
 

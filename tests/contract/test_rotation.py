@@ -17,9 +17,8 @@ import trustme
 from cryptography import x509
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.ages import Ages
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.sockets import Ages, Network
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.transport import Transport

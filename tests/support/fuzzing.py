@@ -20,9 +20,9 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.polling.poller import Poller
 from nomad_exporter.polling.store import Entry, Store
-from nomad_exporter.polling.tokens import Tokens
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body

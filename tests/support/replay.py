@@ -10,9 +10,9 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, NODES, Reply, enabled_sources
 from nomad_exporter.nomad.tls import Certificates
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.polling.poller import Poller
 from nomad_exporter.polling.store import Entry, Store
-from nomad_exporter.polling.tokens import Tokens
 from tests.support.polls import poll_wanted
 from tests.support.recordings import Situation
 

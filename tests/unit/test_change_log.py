@@ -12,10 +12,9 @@ import pytest
 from nomad_exporter.change_log import ChangeLog
 from nomad_exporter.clock import Instant
 from nomad_exporter.line_limits import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS
-from nomad_exporter.polling.events import Event
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.transitions import Change
-from nomad_exporter.verdicts.changes import Known
+from nomad_exporter.polling.transitions import Change, Event
+from nomad_exporter.verdicts.changes import FleetState, next_state
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
 from tests.support.schedules import recorded_log
@@ -35,8 +34,8 @@ class Fleet:
     def clock(self) -> Instant:
         return self.now
 
-    def update(self, known: Known, now: Instant) -> Known:
-        return known.after(self.snapshots, {"default"}, now, THRESHOLDS)
+    def update(self, known: FleetState, now: Instant) -> FleetState:
+        return next_state(known, self.snapshots, {"default"}, now, THRESHOLDS)
 
 
 @pytest.fixture
@@ -208,7 +207,7 @@ def test_failed_check_is_logged_and_the_checks_go_on(
     checked = threading.Event()
     errors = iter([RuntimeError("hidden")])
 
-    def fail_once(known: Known, now: Instant) -> Known:
+    def fail_once(known: FleetState, now: Instant) -> FleetState:
         for error in errors:
             raise error
         checked.set()

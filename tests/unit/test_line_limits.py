@@ -19,7 +19,7 @@ from nomad_exporter.line_limits import (
     LineGroups,
     LineLimits,
 )
-from nomad_exporter.polling.events import LineKind
+from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.changes import Line, name_agents
 
 FAILED = LineKind("poll failed", logging.WARNING)

@@ -14,7 +14,7 @@ from nomad_exporter.metrics.family import Family, Format
 from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Remedy
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
 from tools.docs.limits import LIMITS
 from tools.docs.markdown import Row, code_list, format_sections, format_table, mark_code, split_sentences
@@ -124,7 +124,7 @@ def verdict_reasons() -> str:
     )
 
 
-def _statuses(remedy: Remedy) -> str:
+def _statuses(remedy: ReasonRow) -> str:
     return ", ".join(f"{question} {200 if question in remedy.yes else 503}" for question in remedy.questions)
 
 

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from nomad_exporter import credential_files, line_limits, logs, open_files
 from nomad_exporter.config import load, yaml
 from nomad_exporter.metrics import page, render
-from nomad_exporter.nomad import ages, credentials, durations, exchange, lenient, resolver, sockets, stats
+from nomad_exporter.nomad import credentials, durations, exchange, sockets, stats
 from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
+from nomad_exporter.nomad.sources.source import TEXT_LIMIT
 from nomad_exporter.polling import snapshot, timetable
 from nomad_exporter.server import crowd, protocol
 from nomad_exporter.web import routes
@@ -46,7 +47,7 @@ LIMITS = (
         _PROTOCOL,
     ),
     Limit("different headers of a response", str(exchange.MAX_HEADERS), _PROTOCOL),
-    Limit("bytes of a name, ID, address or other text", str(lenient.TEXT_LIMIT), _INVALID),
+    Limit("bytes of a name, ID, address or other text", str(TEXT_LIMIT), _INVALID),
     Limit("characters of a health message", str(health.MESSAGE_LIMIT), "the message is truncated"),
     Limit(
         "servers in a Raft configuration",
@@ -120,13 +121,13 @@ LIMITS = (
     ),
     Limit(
         "mean age of a connection to an agent",
-        durations.text(ages.MIN_AGE),
+        durations.text(sockets.MIN_AGE),
         "it is replaced; later if the handshakes of all agents would take more than "
-        f"{ages.MAX_SHARE:.0%} of a core".replace("%", " %"),
+        f"{sockets.MAX_SHARE:.0%} of a core".replace("%", " %"),
     ),
     Limit(
         "host names that are looked up at the same time",
-        str(resolver.MAX_LOOKUPS),
+        str(sockets.MAX_LOOKUPS),
         "the poll fails with the reason `dns`",
     ),
     Limit(

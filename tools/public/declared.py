@@ -16,18 +16,18 @@ from nomad_exporter.metrics.families.verdicts import CLUSTERS
 from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
-from nomad_exporter.nomad.nodes import NODE_STATUSES
 from nomad_exporter.nomad.sources import SOURCES
-from nomad_exporter.polling.events import Event
-from nomad_exporter.polling.identity import PROOFS
+from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
+from nomad_exporter.polling.history import PROOFS
+from nomad_exporter.polling.transitions import Event
 from nomad_exporter.server.tls import CURVES
-from nomad_exporter.verdicts.arithmetic import EvidenceSource
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
-from nomad_exporter.verdicts.cluster import AgentState, ClusterStatus
-from nomad_exporter.verdicts.condition import Condition
-from nomad_exporter.verdicts.finding import State
-from nomad_exporter.verdicts.quorum_state import VoterHealth
+from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
+from nomad_exporter.verdicts.evaluate import AgentState
+from nomad_exporter.verdicts.evidence import EvidenceSource
+from nomad_exporter.verdicts.quorum import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.web.routes import ROUTES
 from tools.dashboards.generate import BOARDS
 from tools.docs.exporter import own_metrics
@@ -80,7 +80,7 @@ def paths() -> Iterator[str]:
 
 
 def exit_codes() -> Iterator[str]:
-    yield from (f"check {state.value} {state.name}" for state in State)
+    yield from (f"check {state.value} {state.name}" for state in CheckState)
     yield "nomad-exporter 0 success"
     yield f"nomad-exporter {cli.USAGE_ERROR} wrong command line or setting"
     yield f"nomad-exporter {cli.INTERNAL_ERROR} internal error"
@@ -127,9 +127,9 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_agent_raft_state{state="*"}': RAFT_STATES,
     'nomad_agent_verdict_reason{reason="*"}': VerdictReason,
     'nomad_agent_verdict_reason{verdict="*"}': Question,
-    'nomad_cluster_clients{state="*"}': AgentState,
+    'nomad_cluster_clients{state="*"}': COUNTED_STATES,
     'nomad_cluster_nodes{eligible="*"}': ("true", "false"),
-    'nomad_cluster_servers{state="*"}': AgentState,
+    'nomad_cluster_servers{state="*"}': COUNTED_STATES,
     'nomad_cluster_state{state="*"}': ClusterStatus,
     'nomad_cluster_voters{health="*"}': VoterHealth,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
@@ -138,7 +138,7 @@ VALUES: Mapping[str, Iterable[str]] = {
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),
     "/?role=*": Role,
-    "/?state=*": Condition,
+    "/?state=*": AgentState,
     "/health?type=*": Role,
     "agents[].role: *": file.ROLES,
     "log.format: *": logs.FORMATS,

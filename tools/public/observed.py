@@ -16,13 +16,14 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.check.command import QUESTIONS
-from nomad_exporter.check.findings import Result, check, format_json
+from nomad_exporter.check.reports import Result, check, format_json
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.finding import Finding, State, format_lines
+from nomad_exporter.verdicts.output import format_lines
+from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
@@ -131,17 +132,20 @@ def _results() -> Iterator[tuple[str, Result]]:
             yield question, check(question, snapshots, names, NOW, Thresholds())
 
 
-STATES: Mapping[bool, Sequence[State]] = {True: [State.OK], False: [State.WARNING, State.CRITICAL, State.UNKNOWN]}
+STATES: Mapping[bool, Sequence[CheckState]] = {
+    True: [CheckState.OK],
+    False: [CheckState.WARNING, CheckState.CRITICAL, CheckState.UNKNOWN],
+}
 """The possible states of an agent or a cluster that passes, or does not pass, a check."""
 
 
 def check_lines() -> Iterator[str]:
     """Yield the lines of ``check`` about one agent or cluster and about two, with placeholders in capitals."""
     for question, result in _results():
-        for found in result.findings:
-            verdict = replace(found.report.verdict, message="MESSAGE", own_remedy="REMEDY")
-            report = replace(found.report, name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
+        for found in result.reports:
+            verdict = replace(found.verdict, message="MESSAGE", own_remedy="REMEDY")
+            report = replace(found, name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
             for state, number in product(STATES[verdict.ok], (1, 2)):
-                lines = format_lines(question, [Finding(state, report)] * number)
+                lines = format_lines(question, [replace(report, state=state)] * number)
                 lines = lines.replace(f": {verdict.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

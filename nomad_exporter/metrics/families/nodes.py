@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from nomad_exporter.metrics.family import Family, Samples, info, one, states
-from nomad_exporter.nomad.nodes import NODE_STATUSES, Node
+from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Node
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus
 from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.quorum_state import QuorumState
+from nomad_exporter.verdicts.quorum import QuorumState
 from nomad_exporter.verdicts.reasons import Question
 
 L = TypeVar("L", bound=str)
@@ -205,7 +205,7 @@ CLUSTERS: tuple[Family[ClusterState], ...] = (
     _of_cluster(
         "voters",
         "Voters by health; a voter that responds but is not proven healthy is unknown.",
-        lambda cluster: _by_label(cluster.quorum.voters if cluster.quorum else None),
+        lambda cluster: _by_label(cluster.quorum.voters_by_health if cluster.quorum else None),
         ("health",),
     ),
     _of_cluster(

@@ -13,10 +13,9 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad import stats
-from nomad_exporter.nomad.lenient import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
 from nomad_exporter.nomad.models import SUFFRAGES, AgentSelf, RaftServer, Role
 from nomad_exporter.nomad.sources.members import decode_member
-from nomad_exporter.nomad.sources.source import KIB, Reply, Source
+from nomad_exporter.nomad.sources.source import INTEGER, KIB, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder, Reply, Source
 from nomad_exporter.nomad.stats import Kind, Number, Stat
 
 UNKNOWN_LIMIT = 50
@@ -104,7 +103,9 @@ def decode(reply: Reply) -> AgentSelf:
         member=member,
         numbers=_decode_numbers(texts, decoder),
         texts={path: text for path, text in texts.items() if _has_value(path, text) and _is_short_text(path)},
-        null_paths=frozenset(path for path, text in texts.items() if _is_null(path, text)),
+        null_paths=frozenset(
+            path for path, text in texts.items() if path in _KNOWN and text in _KNOWN[path].null_values
+        ),
         configuration=_decode_configuration(texts, decoder),
         unknown=unknown,
         omitted={"unknown_stats": omitted} if omitted else {},
@@ -124,10 +125,6 @@ def _decode_texts(groups: Mapping[str, msgspec.Raw], decoder: LenientDecoder) ->
             if text is not None:
                 texts[path] = text
     return texts
-
-
-def _is_null(path: str, text: str) -> bool:
-    return path in _KNOWN and text in _KNOWN[path].null_values
 
 
 def _has_value(path: str, text: str) -> bool:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.nomad.lenient import BOOLEAN, INTEGER, LenientDecoder, TooMany
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Role
-from nomad_exporter.nomad.sources.source import KIB, Reply, Source
+from nomad_exporter.nomad.sources.source import BOOLEAN, INTEGER, KIB, LenientDecoder, Reply, Source, TooMany
 
 SERVERS_LIMIT = 100
 """Maximum number of servers; more than any raft configuration has. A longer answer is rejected."""

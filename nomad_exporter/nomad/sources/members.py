@@ -5,9 +5,8 @@ from __future__ import annotations
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.nomad.lenient import INTEGER, OBJECT, LenientDecoder, TooMany
 from nomad_exporter.nomad.models import MEMBER_STATUSES, Member, Members, Role
-from nomad_exporter.nomad.sources.source import MIB, Reply, Source
+from nomad_exporter.nomad.sources.source import INTEGER, MIB, OBJECT, LenientDecoder, Reply, Source, TooMany
 
 MEMBERS_LIMIT = 500
 """Maximum number of members; a large federation has about a hundred servers. The others are left out."""
@@ -64,6 +63,7 @@ def decode(reply: Reply) -> Members:
         tuple(selected),
         tuple(decoder.invalid_fields),
         {item: number for item, number in omitted.items() if number > 0},
+        is_partial=len(selected) < len(raw_members),
     )
 
 

@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, Protocol, TypeVar, cast
+
+import msgspec
+from msgspec.json import Decoder
 
 from nomad_exporter.clock import Clock
+from nomad_exporter.logs import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.lenient import ERRORS, TooMany
 from nomad_exporter.nomad.models import Role
 
 KIB, MIB = 1024, 1024 * 1024
@@ -153,12 +156,9 @@ class Source(Generic[A]):
         except ERRORS as error:
             if reply.status != 200:
                 return _classify_status(reply)
-            return Failure(FailureReason.DECODE, _decode_detail(error))
-
-
-def _decode_detail(error: Exception) -> str:
-    # Messages of msgspec can quote the body. Those of the decoders are plain ValueErrors and never do.
-    return str(error) if type(error) is ValueError else "response is not the expected JSON"
+            # Messages of msgspec can quote the body. Those of the decoders are plain ValueErrors and never do.
+            detail = str(error) if type(error) is ValueError else "response is not the expected JSON"
+            return Failure(FailureReason.DECODE, detail)
 
 
 def _classify_status(reply: Reply) -> Failure:
@@ -179,3 +179,74 @@ def _classify_status(reply: Reply) -> Failure:
         return Failure(FailureReason.GATEWAY, f"HTTP {reply.status}, not from Nomad", status=reply.status)
     detail = f"HTTP {reply.status}"
     return Failure(FailureReason.STATUS, detail, status=reply.status, has_foreign_body=has_foreign_body)
+
+
+# Decoding field by field, so that an invalid field loses only its own value.
+
+
+T = TypeVar("T")
+
+# Every decoder is built at import: msgspec builds the type information of a Struct at its first use, and crashes the
+# process if two threads do so at the same time.
+TEXT = Decoder(str)
+INTEGER = Decoder(int)
+BOOLEAN = Decoder(bool)
+OBJECT = Decoder(dict[str, msgspec.Raw])
+
+TEXT_LIMIT = 300
+"""Maximum length of a text, in bytes of UTF-8; the longest host name with a port has 259."""
+
+INTEGER_LIMIT = 2**31
+"""Maximum absolute value of an integer; greater than any count or version of Nomad."""
+
+INVALID_FIELDS_LIMIT = 1000
+"""Maximum number of invalid fields recorded for one body."""
+
+ERRORS = (msgspec.MsgspecError, ValueError, RecursionError)
+"""Every exception that msgspec raises for a body: UnicodeDecodeError and RecursionError are not wrapped."""
+
+
+class TooMany(ValueError):
+    """An answer that lists more items than any real one; the message names the items and the limit."""
+
+
+def _is_longer(text: str, limit: int) -> bool:
+    return len(text) > limit or (not text.isascii() and len(text.encode()) > limit)
+
+
+class LenientDecoder:
+    """A decoder for the fields of one body; ``invalid_fields`` names those that could not be decoded."""
+
+    def __init__(self) -> None:
+        self.invalid_fields: list[str] = []
+
+    def mark_invalid(self, field: str) -> None:
+        """Record ``field`` as invalid, up to ``INVALID_FIELDS_LIMIT`` fields."""
+        if len(self.invalid_fields) < INVALID_FIELDS_LIMIT:
+            self.invalid_fields.append(field)
+
+    def read(self, raw: msgspec.Raw, decoder: Decoder[T], field: str, limit: int = TEXT_LIMIT) -> T | None:
+        """Return ``raw`` decoded by ``decoder``; None if it is missing, null or invalid.
+
+        An invalid value is recorded under the name ``field``. A text is made printable; ``limit`` is its maximum length
+        in bytes.
+        """
+        content = bytes(raw)
+        if content in (b"", b"null"):
+            return None
+        try:
+            value = decoder.decode(content)
+        except ERRORS:
+            self.mark_invalid(field)
+            return None
+        if (isinstance(value, str) and _is_longer(value, limit)) or (
+            isinstance(value, int) and abs(value) > INTEGER_LIMIT
+        ):
+            self.mark_invalid(field)
+            return None
+        # Labels, messages and pages are read in terminals, too.
+        return cast(T, printable(value)) if isinstance(value, str) else value
+
+    def text(self, raw: msgspec.Raw, field: str) -> str:
+        """Return ``raw`` decoded as a text; empty if it is missing, null or invalid."""
+        return self.read(raw, TEXT, field) or ""

@@ -1,13 +1,13 @@
-"""Agents that were polled once, for a check, and the findings about them."""
+"""Agents that were polled once, for a check, and the reports about them."""
 
 from __future__ import annotations
 
-from nomad_exporter.check.findings import check
+from nomad_exporter.check.reports import check
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.finding import Finding
+from nomad_exporter.verdicts.report import Report
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import HEALTHY, health
 from tests.support.fleets import AT, Fleet, after_poll, agent, gossip, raft, self_answer
@@ -41,10 +41,10 @@ def failed(number: int, failure: Failure) -> Snapshot:
     return snapshot
 
 
-def finding_of(question: str, *fleet: Snapshot, thresholds: Thresholds = ONCE) -> Finding:
-    """Return the finding about the first agent."""
-    (finding,) = check(question, fleet, [fleet[0].agent.name], AT, thresholds).findings
-    return finding
+def report_of(question: str, *fleet: Snapshot, thresholds: Thresholds = ONCE) -> Report:
+    """Return the report about the first agent."""
+    (report,) = check(question, fleet, [fleet[0].agent.name], AT, thresholds).reports
+    return report
 
 
 def snapshots_of(fleet: Fleet) -> list[Snapshot]:

@@ -16,7 +16,7 @@ from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.finding import State
+from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock
 from tests.support.fleets import AT, reading
 
@@ -48,7 +48,7 @@ def polled(monkeypatch: pytest.MonkeyPatch) -> list[Polled]:
         calls.append(Polled(chosen, set(sources), seconds))
         return [Snapshot(agent).after(reading(HEALTH, REFUSED)).after(reading(SELF, REFUSED)) for agent in chosen]
 
-    monkeypatch.setattr("nomad_exporter.check.command._poll_agents", poll_agents)
+    monkeypatch.setattr("nomad_exporter.check.collect.poll_agents", poll_agents)
     monkeypatch.setattr("nomad_exporter.clock.now", lambda: AT)
     monkeypatch.setattr("time.process_time", lambda: 0.1)
     return calls
@@ -235,7 +235,7 @@ def test_every_error_is_unknown(error_of: Callable[..., str], monkeypatch: pytes
 
 
 def test_exit_code_of_an_error_is_that_of_unknown() -> None:
-    assert State.UNKNOWN == UNKNOWN
+    assert CheckState.UNKNOWN == UNKNOWN
 
 
 def test_variable_without_effect_is_accepted(polled: list[Polled], monkeypatch: pytest.MonkeyPatch) -> None:

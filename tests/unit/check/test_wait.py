@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.check.findings import Result, check
+from nomad_exporter.check.reports import Result, check
 from nomad_exporter.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.finding import State
+from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock, health
 from tests.support.fleets import AT
 from tests.unit.check.once import DENIED, EXPIRED, ONCE, TIMED_OUT, UNRESOLVED, UNTRUSTED, failed, server
@@ -31,7 +31,7 @@ class Checks:
         self.clock.advance(self.takes)
         return check("ready", self.fleets.pop(0) if len(self.fleets) > 1 else self.fleets[0], [], AT, ONCE)
 
-    def wait(self, seconds: float) -> tuple[State, float]:
+    def wait(self, seconds: float) -> tuple[CheckState, float]:
         """Return the state at the end, and the seconds until then."""
         began = self.clock()
         result = wait(self, self.clock, self.clock.advance, seconds)
@@ -39,26 +39,26 @@ class Checks:
 
 
 def test_yes_ends_the_wait_at_once() -> None:
-    assert Checks(OK).wait(60.0) == (State.OK, 0.0)
+    assert Checks(OK).wait(60.0) == (CheckState.OK, 0.0)
 
 
 def test_check_is_repeated_each_second_until_yes() -> None:
     check = Checks(DEAD, DEAD, OK, takes=0.25)
 
-    assert check.wait(60.0) == (State.OK, 2.25)
+    assert check.wait(60.0) == (CheckState.OK, 2.25)
 
 
 def test_end_of_the_time_returns_the_last_state() -> None:
     state, seconds = Checks(DEAD).wait(60.0)
 
-    assert state is State.CRITICAL
+    assert state is CheckState.CRITICAL
     assert 58.0 <= seconds <= 60.0
 
 
 def test_attempts_do_not_overrun_the_time() -> None:
     check = Checks(DEAD, takes=4.0)
 
-    assert check.wait(10.0) == (State.CRITICAL, 12.0)
+    assert check.wait(10.0) == (CheckState.CRITICAL, 12.0)
     assert check.limits == [10.0, 6.0, 2.0]
 
 
@@ -80,7 +80,7 @@ def test_first_attempt_has_a_second_however_short_the_wait() -> None:
     ],
 )
 def test_fault_of_the_exporter_ends_the_wait_after_30_seconds(fleet: list[Snapshot]) -> None:
-    assert Checks(fleet).wait(240.0) == (State.UNKNOWN, 30.0)
+    assert Checks(fleet).wait(240.0) == (CheckState.UNKNOWN, 30.0)
 
 
 @pytest.mark.parametrize(
@@ -97,11 +97,11 @@ def test_fault_of_the_exporter_ends_the_wait_after_30_seconds(fleet: list[Snapsh
 def test_other_problems_are_waited_for(fleet: list[Snapshot]) -> None:
     state, seconds = Checks(fleet).wait(240.0)
 
-    assert state is State.CRITICAL
+    assert state is CheckState.CRITICAL
     assert seconds >= 238.0
 
 
 def test_seconds_of_rejection_count_without_interruption() -> None:
     check = Checks(*[REJECTED] * 20, DEAD, *[REJECTED] * 20, OK)
 
-    assert check.wait(240.0) == (State.OK, 41.0)
+    assert check.wait(240.0) == (CheckState.OK, 41.0)

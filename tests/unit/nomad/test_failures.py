@@ -46,14 +46,14 @@ def test_no_reason_is_in_two_sets() -> None:
 def test_reason_implies_responsiveness(reason: FailureReason, unresponsive: bool, responsive: bool) -> None:
     failure = Failure(reason, "detail")
 
-    assert (failure.is_unresponsive, failure.is_responsive) == (unresponsive, responsive)
+    assert (failure.counts_against_life, failure.proves_life) == (unresponsive, responsive)
 
 
 @pytest.mark.parametrize("reason", FailureReason)
 def test_partial_response_is_responsive_for_any_reason(reason: FailureReason) -> None:
     failure = Failure(reason, "detail", has_partial_response=True)
 
-    assert (failure.is_unresponsive, failure.is_responsive) == (False, True)
+    assert (failure.counts_against_life, failure.proves_life) == (False, True)
 
 
 def test_other_reasons_prove_nothing() -> None:
@@ -95,4 +95,4 @@ def test_expired_certificate_is_own_only_if_it_is_the_client_certificate() -> No
     ids=str,
 )
 def test_gateway_without_connection_counts_as_refused(failure: Failure, refused: bool) -> None:
-    assert failure.is_refused is refused
+    assert failure.may_mean_restart is refused

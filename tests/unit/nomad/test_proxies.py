@@ -66,7 +66,7 @@ def test_proxy_that_cannot_reach_the_agent_is_a_gateway(scheme: str) -> None:
         failure = poll(agent, Proxy(proxy.address))
 
     assert failure == Failure(FailureReason.GATEWAY, "HTTP 503, not from Nomad", status=503)
-    assert failure.is_refused
+    assert failure.may_mean_restart
 
 
 @pytest.mark.parametrize(
@@ -107,4 +107,4 @@ def silent(_: socket.socket, stopping: threading.Event) -> None:
 
 def assert_inconclusive(outcome: AgentSelf | Failure, detail: str) -> None:
     assert outcome == Failure(FailureReason.PROXY, detail)
-    assert not any((outcome.is_unresponsive, outcome.is_responsive, outcome.is_silent))
+    assert not any((outcome.counts_against_life, outcome.proves_life, outcome.counts_as_lost_voter))

@@ -16,9 +16,8 @@ import responses
 
 from nomad_exporter import __version__
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.ages import Ages
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.sockets import Ages, Network
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.transport import Transport, find_transport

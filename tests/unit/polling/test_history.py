@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from nomad_exporter.nomad.models import Member, Members, Role
 from nomad_exporter.nomad.sources.members import MEMBERS_LIMIT
-from nomad_exporter.polling.history import Gossip, History, Leader, Transition, TransitionKey, zeros
+from nomad_exporter.polling.history import Gossip, History, LastLeader, Transition, TransitionKey, zeros
 from tests.support.answers import HEALTHY, REFUSED, START, health, self_answer
 
 AGENT_KINDS = {Transition.RESTARTS, Transition.VERSION_CHANGES}
@@ -121,34 +121,34 @@ def test_counts_never_decrease(polls: list[list[TransitionKey]]) -> None:
     assert sums[-1] == sum(map(len, polls))
 
 
-# Leader.
+# LastLeader.
 
 
 @pytest.mark.parametrize("restarted", [True, False])
-@pytest.mark.parametrize("before", [Leader(), Leader("a"), Leader("a", lost=True), Leader("b")])
-def test_reported_leader_replaces_previous_leader(before: Leader, restarted: bool) -> None:
-    assert before.after("b", restarted) == Leader("b")
+@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", lost=True), LastLeader("b")])
+def test_reported_leader_replaces_previous_leader(before: LastLeader, restarted: bool) -> None:
+    assert before.after("b", restarted) == LastLeader("b")
 
 
-@pytest.mark.parametrize("before", [Leader("a"), Leader("a", lost=True)])
-def test_lost_leader_keeps_its_address(before: Leader) -> None:
-    assert before.after("", restarted=False) == Leader("a", lost=True)
+@pytest.mark.parametrize("before", [LastLeader("a"), LastLeader("a", lost=True)])
+def test_lost_leader_keeps_its_address(before: LastLeader) -> None:
+    assert before.after("", restarted=False) == LastLeader("a", lost=True)
 
 
 def test_no_leader_is_lost_if_none_was_known() -> None:
-    assert Leader().after("", restarted=False) == Leader()
+    assert LastLeader().after("", restarted=False) == LastLeader()
 
 
 def test_restarted_server_has_not_lost_its_leader() -> None:
-    assert Leader("a").after("", restarted=True) == Leader("a")
+    assert LastLeader("a").after("", restarted=True) == LastLeader("a")
 
 
 def test_leader_lost_before_restart_stays_lost() -> None:
-    assert Leader("a", lost=True).after("", restarted=True) == Leader("a", lost=True)
+    assert LastLeader("a", lost=True).after("", restarted=True) == LastLeader("a", lost=True)
 
 
-@pytest.mark.parametrize("before", [Leader(), Leader("a"), Leader("a", lost=True)])
-def test_answer_without_leader_field_changes_nothing(before: Leader) -> None:
+@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", lost=True)])
+def test_answer_without_leader_field_changes_nothing(before: LastLeader) -> None:
     assert before.after(None, restarted=False) == before
 
 
@@ -189,13 +189,13 @@ def test_members_are_missing_independently() -> None:
 
 
 def test_undecodable_member_stays_missing() -> None:
-    incomplete = answer("Members[]", a="alive")
+    incomplete = replace(answer(a="alive"), is_partial=True)
 
     assert TWO.after(incomplete).after(incomplete) == Gossip({"a": "alive", "b": "failed"}, frozenset({"b"}))
 
 
 def test_member_left_out_by_a_limit_stays_missing() -> None:
-    limited = replace(answer(a="alive"), omitted={"members": 1})
+    limited = replace(answer(a="alive"), omitted={"members": 1}, is_partial=True)
 
     assert TWO.after(limited).after(limited) == Gossip({"a": "alive", "b": "failed"}, frozenset({"b"}))
 
@@ -203,7 +203,9 @@ def test_member_left_out_by_a_limit_stays_missing() -> None:
 def test_missing_members_are_limited() -> None:
     gossip = Gossip()
     for number in range(10):
-        gossip = gossip.after(answer("Members[]", **{f"{number}-{index}": "alive" for index in range(200)}))
+        gossip = gossip.after(
+            replace(answer(**{f"{number}-{index}": "alive" for index in range(200)}), is_partial=True)
+        )
 
     assert len(gossip.missing) == MEMBERS_LIMIT
     assert len(gossip.members) == MEMBERS_LIMIT + 200

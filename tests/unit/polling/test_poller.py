@@ -16,12 +16,11 @@ from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
-from nomad_exporter.polling.events import Event
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.polling.poller import JobOutcome, Poller, PollGroup, sources_to_poll
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.tokens import Tokens
-from nomad_exporter.polling.transitions import Change
+from nomad_exporter.polling.transitions import Change, Event
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
 from tests.support.polls import poll_wanted
 

@@ -17,8 +17,8 @@ from nomad_exporter.polling.timetable import (
     RAMP_PER_SECOND,
     RECHECK_SECONDS,
     PollJob,
+    ScheduledJob,
     Timetable,
-    Turn,
     next_due,
 )
 
@@ -51,7 +51,7 @@ class Simulation:
         self.runs: dict[str, list[float]] = {}
         self.late: dict[str, float] = {}
         self.max_running = 0
-        self._ends: list[tuple[float, int, Turn]] = []
+        self._ends: list[tuple[float, int, ScheduledJob]] = []
         self.timetable.replace(jobs, self.now)
 
     def run(self, seconds: float, beat: float = 0.05) -> Simulation:
@@ -63,17 +63,17 @@ class Simulation:
         return self
 
     def _start_runs(self) -> None:
-        for turn in self.timetable.take(self.now):
-            name = turn.job.name
+        for scheduled in self.timetable.take(self.now):
+            name = scheduled.job.name
             self.runs.setdefault(name, []).append(self.now)
-            self.late[name] = max(self.late.get(name, 0.0), self.now - turn.due)
-            heapq.heappush(self._ends, (self.now + self.outcome(name)[0], id(turn), turn))
+            self.late[name] = max(self.late.get(name, 0.0), self.now - scheduled.due)
+            heapq.heappush(self._ends, (self.now + self.outcome(name)[0], id(scheduled), scheduled))
         self.max_running = max(self.max_running, len(self._ends))
 
     def _end_runs(self) -> None:
         while self._ends and self._ends[0][0] <= self.now:
-            _, _, turn = heapq.heappop(self._ends)
-            self.timetable.end(turn, self.outcome(turn.job.name)[1], self.now)
+            _, _, scheduled = heapq.heappop(self._ends)
+            self.timetable.end(scheduled, self.outcome(scheduled.job.name)[1], self.now)
 
     def gaps(self, name: str) -> list[float]:
         """Return the times between the runs of a job."""
@@ -204,9 +204,9 @@ def test_job_runs_once_at_a_time() -> None:
 def test_skipped_intervals_are_counted(late: float, seconds: float, skipped: int) -> None:
     timetable = Timetable()
     timetable.replace([new_job()], START)
-    (turn,) = timetable.take(START + late)
+    (scheduled,) = timetable.take(START + late)
 
-    assert timetable.end(turn, COMPLETED, START + late + seconds) == skipped
+    assert timetable.end(scheduled, COMPLETED, START + late + seconds) == skipped
 
 
 def test_jobs_wait_while_all_capacity_is_used() -> None:
@@ -258,7 +258,7 @@ def test_job_runs_soon_after_it_is_wanted(unwanted: float, delay: float) -> None
 
 
 def due_in(timetable: Timetable, name: str) -> float:
-    return timetable._turns[name].due - START
+    return timetable._jobs[name].due - START
 
 
 def test_new_jobs_are_ramped_up() -> None:
@@ -274,7 +274,7 @@ def test_ramp_is_for_new_jobs_only() -> None:
     simulation = Simulation(new_jobs(range(1000))).run(30)
     simulation.timetable.replace(new_jobs(range(1001), interval=4.0), simulation.now)
 
-    assert simulation.timetable._turns["s1000"].due == simulation.now
+    assert simulation.timetable._jobs["s1000"].due == simulation.now
 
 
 @pytest.mark.parametrize("number", [1500, 5000])
@@ -291,26 +291,26 @@ def test_changed_interval_keeps_the_backoff() -> None:
     simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
     simulation.timetable.replace([new_job(interval=4.0)], simulation.now)
 
-    assert simulation.timetable._turns["s1 health"].hung_runs >= 3
+    assert simulation.timetable._jobs["s1 health"].hung_runs >= 3
 
 
 def test_changed_target_ends_the_backoff() -> None:
     simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
     simulation.timetable.replace([new_job(target="other")], simulation.now)
 
-    turn = simulation.timetable._turns["s1 health"]
-    assert turn.hung_runs == 0
-    assert turn.due - simulation.now <= 5.0
+    scheduled = simulation.timetable._jobs["s1 health"]
+    assert scheduled.hung_runs == 0
+    assert scheduled.due - simulation.now <= 5.0
 
 
 def test_same_job_continues_unchanged() -> None:
     simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
-    turn = simulation.timetable._turns["s1 health"]
-    before = turn.due, turn.hung_runs
+    scheduled = simulation.timetable._jobs["s1 health"]
+    before = scheduled.due, scheduled.hung_runs
     simulation.timetable.replace([new_job()], simulation.now)
 
-    assert simulation.timetable._turns["s1 health"] is turn
-    assert (turn.due, turn.hung_runs) == before
+    assert simulation.timetable._jobs["s1 health"] is scheduled
+    assert (scheduled.due, scheduled.hung_runs) == before
 
 
 def test_changed_job_does_not_wait_for_its_running_predecessor() -> None:
@@ -333,11 +333,11 @@ def test_removed_job_does_not_run() -> None:
 def test_end_of_a_removed_job_frees_its_capacity() -> None:
     timetable = Timetable(capacity=1, reserve=0)
     timetable.replace([new_job("s1")], START)
-    (turn,) = timetable.take(START)
+    (scheduled,) = timetable.take(START)
     timetable.replace([new_job("s2")], START)
     assert timetable.take(START + 1) == []
 
-    timetable.end(turn, COMPLETED, START + 1)
+    timetable.end(scheduled, COMPLETED, START + 1)
 
-    assert [turn.job.name for turn in timetable.take(START + 60)] == ["s2"]
+    assert [scheduled.job.name for scheduled in timetable.take(START + 60)] == ["s2"]
     assert timetable.next_due() == float("inf")

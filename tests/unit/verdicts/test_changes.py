@@ -17,11 +17,12 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import (
     LOGGED_QUESTIONS,
     VERDICT_EVENTS,
-    Agents,
-    Known,
+    FleetState,
     KnownAgent,
+    KnownAgents,
     Line,
     changes,
+    next_state,
     verdict_changes,
 )
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -34,16 +35,16 @@ OK, STALLED = VerdictReason.OK, VerdictReason.EXPORTER_STALLED
 NO_LEADER, UNRESPONSIVE = VerdictReason.NO_LEADER, VerdictReason.UNRESPONSIVE
 
 
-def known(question: Question, reason: VerdictReason) -> Agents:
+def known(question: Question, reason: VerdictReason) -> KnownAgents:
     """Return what is known of an agent after one verdict."""
-    return {"s1": KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
+    return {"s1": KnownAgent(SERVER, {question: Verdict(question, reason, "Any message.")})}
 
 
 def lines_after(*steps: list[Snapshot], pause: float = 0.0) -> list[Line]:
     """Return the lines of a fleet that goes through these snapshots, with a pause between them."""
-    known = [Known()]
+    known = [FleetState()]
     for number, fleet in enumerate(steps):
-        known.append(known[-1].after(fleet, (), AT + number * pause, THRESHOLDS))
+        known.append(next_state(known[-1], fleet, (), AT + number * pause, THRESHOLDS))
     return [line for before, after in pairwise(known) for line in changes(before, after)]
 
 
@@ -76,7 +77,7 @@ def test_lines_that_differ_in_the_message_are_equal() -> None:
     lines = [
         line
         for message in ("23s ago", "24s ago")
-        for line in verdict_changes({}, {"s1": KnownAgent(SERVER.agent, {READY: Verdict(READY, NO_LEADER, message)})})
+        for line in verdict_changes({}, {"s1": KnownAgent(SERVER, {READY: Verdict(READY, NO_LEADER, message)})})
     ]
 
     assert lines[0].fields == lines[1].fields
@@ -157,14 +158,14 @@ def test_reload_that_removes_and_adds_agents_changes_no_verdict() -> None:
 
 def test_changed_thresholds_apply_at_once() -> None:
     fleet, strict = [client()], replace(THRESHOLDS, health_interval=0.1, max_age=0.3)
-    before = Known().after(fleet, (), AT, THRESHOLDS)
+    before = next_state(FleetState(), fleet, (), AT, THRESHOLDS)
 
-    assert describe(changes(before, before.after(fleet, (), AT, strict))) == ["not_ready exporter_stalled"]
+    assert describe(changes(before, next_state(before, fleet, (), AT, strict))) == ["not_ready exporter_stalled"]
 
 
 def test_verdicts_and_clusters_are_compared() -> None:
     fleet = cluster(3)
-    before = Known().after(list(fleet.values()), {"default"}, AT, THRESHOLDS)
-    after = before.after([leaderless(snapshot) for snapshot in fleet.values()], {"default"}, AT, THRESHOLDS)
+    before = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
+    after = next_state(before, [leaderless(snapshot) for snapshot in fleet.values()], {"default"}, AT, THRESHOLDS)
 
     assert [line.kind.message for line in changes(before, after)] == [*["agent not ready"] * 3, "no leader"]

@@ -11,9 +11,9 @@ import pytest
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.events import LineKind
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.changes import CLUSTER_LINES, Clusters, Line, cluster_changes, update_clusters
+from nomad_exporter.polling.transitions import LineKind
+from nomad_exporter.verdicts.changes import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from tests.support.answers import REFUSED
 from tests.support.fleets import (
@@ -42,14 +42,14 @@ LOST = {name: dead(snapshot) for name, snapshot in HEALTHY.items()}
 UNKNOWN = cluster(3, monitor=[1])
 
 
-def clusters(fleet: Fleet, polled: str = "default") -> Clusters:
+def clusters(fleet: Fleet, polled: str = "default") -> KnownClusters:
     return update_clusters({}, list(fleet.values()), {polled}, AT, THRESHOLDS)
 
 
 def lines_of(*fleets: Fleet, pause: float = 0.0) -> list[Line]:
     """Return the lines of a cluster that goes through these states, which are evaluated with a pause between them."""
     thresholds = replace(THRESHOLDS, health_interval=1000.0)
-    steps: list[Clusters] = [{}]
+    steps: list[KnownClusters] = [{}]
     for number, fleet in enumerate(fleets):
         at = AT + number * pause
         steps.append(update_clusters(steps[-1], list(fleet.values()), {"default"}, at, thresholds))

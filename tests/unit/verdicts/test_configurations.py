@@ -8,8 +8,8 @@ from itertools import permutations
 import pytest
 
 from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_states, cluster_verdict
-from nomad_exporter.verdicts.comparison import MAX_CONFIGURATIONS
 from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.view import MAX_CONFIGURATIONS
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
@@ -73,6 +73,6 @@ def test_too_many_sets_of_voters_prove_no_quorum(polls: int, status: ClusterStat
     (cluster,) = cluster_states(evaluations, {"default"}, AT, THRESHOLDS)
 
     assert cluster.quorum
-    assert cluster.quorum.voters == {"healthy": 0, "unhealthy": 0, "unknown": len(SERVERS) + 1}
+    assert cluster.quorum.voters_by_health == {"healthy": 0, "unhealthy": 0, "unknown": len(SERVERS) + 1}
     assert (cluster.status, cluster.quorum.failure_tolerance) == (status, None)
     assert cluster_verdict(cluster).reason is VerdictReason.CONFLICTING_VIEWS

@@ -317,4 +317,4 @@ def test_safe_stop_leaves_majority_not_reported_unhealthy(fleet: Fleet, threshol
                 for voter, evidence in state.evidence.items()
                 if voter.id != f"id-{stopped}" and False not in evidence.values()
             ]
-            assert len(remaining) > state.count.voters // 2
+            assert len(remaining) > state.count.total // 2

@@ -14,10 +14,9 @@ from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Member, Memb
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.polling.transitions import apply
-from nomad_exporter.verdicts.arithmetic import EvidenceSource
 from nomad_exporter.verdicts.evaluate import CORRECT_ROLE
-from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER
-from nomad_exporter.verdicts.quorum_state import QuorumState
+from nomad_exporter.verdicts.evidence import EvidenceSource
+from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER, QuorumState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, health
@@ -61,7 +60,7 @@ def quorum_state(fleet: Fleet, name: str = "s1", thresholds: Thresholds = THRESH
 def numbers(fleet: Fleet, name: str = "s1", thresholds: Thresholds = THRESHOLDS) -> tuple[int, int, int]:
     """Return the numbers of voters, healthy voters and unknown voters."""
     count = quorum_state(fleet, name, thresholds).count
-    return count.voters, count.healthy, count.unknown
+    return count.total, count.healthy, count.unknown
 
 
 # The number of voters.
@@ -978,7 +977,7 @@ def test_configuration_of_another_server_is_no_evidence() -> None:
     fleet = {**cluster(3), "c1": liar(raft(3), is_steady=False)}
 
     assert safe(fleet) >= {"s1", "s2", "s3"}
-    assert quorum_state(fleet).count.voters == 3
+    assert quorum_state(fleet).count.total == 3
 
 
 # Changes of the voters.

@@ -89,7 +89,7 @@ def test_no_other_of_three_may_stop_until_the_third_votes_again() -> None:
     while len(stoppable(poller)) < 3:
         poller.run(1)
         assert len(stoppable(poller)) == 3 or set(stoppable(poller)) <= {dead}
-    assert all(each.quorum_state and each.quorum_state.count.voters == 3 for each in poller.evaluations().values())
+    assert all(each.quorum_state and each.quorum_state.count.total == 3 for each in poller.evaluations().values())
 
 
 # Random actions.

@@ -8,7 +8,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.verdicts.evidence import Loss
-from nomad_exporter.verdicts.quorum_state import Leader
+from nomad_exporter.verdicts.quorum import Leader
 from nomad_exporter.verdicts.reasons import VerdictReason
 from tests.support.fleets import (
     AT,
@@ -89,7 +89,7 @@ def test_numbers_of_voters_add_up() -> None:
     state = evaluate_fleet(fleet)["s1"].quorum_state
 
     assert state
-    assert state.voters == {"healthy": 3, "unhealthy": 1, "unknown": 1}
+    assert state.voters_by_health == {"healthy": 3, "unhealthy": 1, "unknown": 1}
 
 
 def test_voters_of_dead_servers_stay_known() -> None:
@@ -97,7 +97,7 @@ def test_voters_of_dead_servers_stay_known() -> None:
     state = evaluate_fleet(fleet, at=AT + 86_400)["s1"].quorum_state
 
     assert state
-    assert (state.is_current, state.voters) == (False, {"healthy": 0, "unhealthy": 3, "unknown": 0})
+    assert (state.is_current, state.voters_by_health) == (False, {"healthy": 0, "unhealthy": 3, "unknown": 0})
     assert state.failure_tolerance == -2
 
 

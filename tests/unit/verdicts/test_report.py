@@ -10,8 +10,9 @@ import pytest
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.verdicts.output import summarize, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.report import Report, ages, build_report, details, summarize, to_dict
+from nomad_exporter.verdicts.report import Report, ages, build_report, check_state, details
 from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.fleets import AT, after_poll, agent, client, cluster, dead, evaluate_fleet, leaderless
 
@@ -23,7 +24,9 @@ EVALUATIONS = evaluate_fleet(FLEET)
 
 def failing(agent: str, reason: VerdictReason = VerdictReason.NO_LEADER, failure: str = "") -> Report:
     verdict = Verdict(Question.READY, reason, "Any message.")
-    return Report(agent, verdict, labels={"agent": agent}, details={}, ages={}, failure=failure)
+    return Report(
+        agent, verdict, check_state(verdict, True), labels={"agent": agent}, details={}, ages={}, failure=failure
+    )
 
 
 @pytest.mark.parametrize("question", Question)
@@ -37,7 +40,9 @@ def test_report_has_verdict_details_and_ages(name: str, question: Question) -> N
 
 def test_to_dict_has_remedy_and_rounds_ages_to_milliseconds() -> None:
     verdict = Verdict(Question.LIVE, VerdictReason.OK, "Any message.")
-    report = Report("s1", verdict, labels={"agent": "s1"}, details={"voters": 3}, ages={"self": 0.12345})
+    report = Report(
+        "s1", verdict, check_state(verdict, True), labels={"agent": "s1"}, details={"voters": 3}, ages={"self": 0.12345}
+    )
 
     assert json.loads(json.dumps(to_dict(report))) == {
         "ok": True,

@@ -9,9 +9,9 @@ from msgspec import structs
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.changes import Known
-from nomad_exporter.verdicts.condition import Condition, Tone
-from nomad_exporter.verdicts.timeline import LEVELS, MINUTES, UNSEEN, Timeline
+from nomad_exporter.verdicts.changes import FleetState, next_state
+from nomad_exporter.verdicts.evaluate import AgentState
+from nomad_exporter.verdicts.timeline import LEVELS, MINUTES, UNSEEN, Timeline, Tone
 from tests.support.fleets import AT, THRESHOLDS, cluster, dead
 
 START = Instant(wall=1_800_000_000.0, monotonic=6_000.0)
@@ -73,16 +73,19 @@ def test_beginning_is_known_only_if_another_state_was_seen() -> None:
 # What is known of a fleet.
 
 
-def known_after(before: Known, fleet: Iterable[Snapshot], seconds: float) -> Known:
-    return before.after([*fleet], {"default"}, AT + seconds, THRESHOLDS)
+def known_after(before: FleetState, fleet: Iterable[Snapshot], seconds: float) -> FleetState:
+    return next_state(before, [*fleet], {"default"}, AT + seconds, THRESHOLDS)
 
 
 def test_agent_and_cluster_have_a_timeline() -> None:
     fleet = cluster(3)
-    before = known_after(Known(), fleet.values(), 0)
+    before = known_after(FleetState(), fleet.values(), 0)
     after = known_after(before, [fleet["s1"], fleet["s2"], dead(fleet["s3"])], 1)
 
-    assert (after.agents["s3"].timeline.state, after.agents["s3"].timeline.has_beginning) == (Condition.NOT_READY, True)
+    assert (after.agents["s3"].timeline.state, after.agents["s3"].timeline.has_beginning) == (
+        AgentState.NOT_READY,
+        True,
+    )
     assert after.agents["s1"].timeline is before.agents["s1"].timeline
     assert [each.timeline.state for each in after.clusters.values()] == ["no_tolerance"]
 
@@ -90,7 +93,7 @@ def test_agent_and_cluster_have_a_timeline() -> None:
 def test_reload_keeps_the_timelines_of_unchanged_agents() -> None:
     first, second, third = cluster(3).values()
     changed = structs.replace(third, agent=replace(third.agent, labels=(("edition", "2"),)))
-    before = known_after(Known(), [first, second, third], 0)
+    before = known_after(FleetState(), [first, second, third], 0)
     after = known_after(before, [changed, first], 1)
 
     assert after.agents["s1"].timeline is before.agents["s1"].timeline
@@ -101,4 +104,4 @@ def test_reload_keeps_the_timelines_of_unchanged_agents() -> None:
 def test_agent_that_was_not_polled_has_no_timeline() -> None:
     [server] = cluster(1).values()
 
-    assert known_after(Known(), [Snapshot(server.agent)], 0).agents["s1"].timeline is UNSEEN
+    assert known_after(FleetState(), [Snapshot(server.agent)], 0).agents["s1"].timeline is UNSEEN

@@ -10,7 +10,6 @@ import pytest
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import (
-    Problem,
     Verdict,
     describe,
     format_list,
@@ -25,10 +24,10 @@ def test_reason_decides_whether_verdict_is_ok(question: Question, reason: Verdic
 
 
 def test_own_remedy_replaces_the_remedy_of_the_reason() -> None:
-    problem = Problem(VerdictReason.POLL_ERROR, "")
+    problem = Verdict(Question.READY, VerdictReason.POLL_ERROR, "")
 
-    assert problem.to_verdict(Question.READY).remedy == VERDICT_REASONS[VerdictReason.POLL_ERROR].remedy
-    assert replace(problem, own_remedy="Renew it.").to_verdict(Question.READY).remedy == "Renew it."
+    assert problem.remedy == VERDICT_REASONS[VerdictReason.POLL_ERROR].remedy
+    assert replace(problem, own_remedy="Renew it.").remedy == "Renew it."
 
 
 def test_live_without_evidence_is_assumed() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.polling.events import EVENTS, LineKind
+from nomad_exporter.polling.transitions import EVENTS, LineKind
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
 from nomad_exporter.web.events import build_events
 from nomad_exporter.web.names import Names

@@ -1,4 +1,4 @@
-"""The content of the status page: conditions, rows and what is left out."""
+"""The content of the status page: states, rows and what is left out."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.polling.snapshot import Reading
 from nomad_exporter.polling.store import Store
-from nomad_exporter.verdicts.changes import Known
-from nomad_exporter.verdicts.condition import Condition, Tone
+from nomad_exporter.verdicts.changes import FleetState
+from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.web.overview import MAX_ROWS, Overview, Selection, build_overview
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, FailedPoll
 from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
@@ -34,7 +35,7 @@ def overview_of(
     site, now = site_of(store), NOW + after
     evaluations = evaluate_agents(site, store.entries(), now)
     clusters = evaluate_clusters(site, evaluations, now)
-    return build_overview(evaluations, clusters, selection or Selection(), Known(), now, has_all=has_all)
+    return build_overview(evaluations, clusters, selection or Selection(), FleetState(), now, has_all=has_all)
 
 
 def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
@@ -44,10 +45,10 @@ def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
     return line
 
 
-def condition(*readings: Reading[Any], after: float = 0.0) -> Condition:
-    """Return the condition of the only agent."""
+def state(*readings: Reading[Any], after: float = 0.0) -> AgentState:
+    """Return the state of the only agent."""
     [group] = overview_of(store_of(*readings), after=after).groups
-    return group.condition
+    return group.state
 
 
 def names(overview: Overview) -> list[str]:
@@ -74,20 +75,20 @@ def mixed() -> Store[Any]:
 @pytest.mark.parametrize(
     ("readings", "expected"),
     [
-        (CLIENT, Condition.READY),
-        (SERVER, Condition.READY),
-        ([*SERVER, failed(HEALTH)], Condition.NOT_READY),
-        ([*SERVER, *DEAD], Condition.NOT_LIVE),
-        (REJECTED, Condition.UNKNOWN),
-        ([], Condition.UNKNOWN),
+        (CLIENT, AgentState.READY),
+        (SERVER, AgentState.READY),
+        ([*SERVER, failed(HEALTH)], AgentState.NOT_READY),
+        ([*SERVER, *DEAD], AgentState.NOT_LIVE),
+        (REJECTED, AgentState.UNKNOWN),
+        ([], AgentState.UNKNOWN),
     ],
 )
-def test_condition_of_an_agent(readings: list[Reading[Any]], expected: Condition) -> None:
-    assert condition(*readings) is expected
+def test_condition_of_an_agent(readings: list[Reading[Any]], expected: AgentState) -> None:
+    assert state(*readings) is expected
 
 
 def test_stalled_agent_is_unknown() -> None:
-    assert condition(*CLIENT, after=10_000.0) is Condition.UNKNOWN
+    assert state(*CLIENT, after=10_000.0) is AgentState.UNKNOWN
 
 
 def test_worst_agents_come_first() -> None:
@@ -95,7 +96,7 @@ def test_worst_agents_come_first() -> None:
 
     assert names(overview) == ["dead", "unready", "rejected", "ready"]
     assert [group.tone for group in overview.groups] == list(Tone)
-    assert overview.counts == dict.fromkeys(Condition, 1)
+    assert overview.counts == dict.fromkeys(AgentState, 1)
     assert overview.total == 4
 
 
@@ -111,8 +112,8 @@ def test_servers_come_before_clients() -> None:
 @pytest.mark.parametrize(
     ("selection", "listed"),
     [
-        (Selection(conditions=frozenset({Condition.NOT_LIVE})), ["dead"]),
-        (Selection(conditions=frozenset({Condition.NOT_LIVE, Condition.READY})), ["dead", "ready"]),
+        (Selection(states=frozenset({AgentState.NOT_LIVE})), ["dead"]),
+        (Selection(states=frozenset({AgentState.NOT_LIVE, AgentState.READY})), ["dead", "ready"]),
         (Selection(roles=frozenset({Role.SERVER})), ["unready"]),
         (Selection(clusters=frozenset({"default"})), ["dead", "unready", "rejected", "ready"]),
         (Selection(clusters=frozenset({"other"})), []),
@@ -123,13 +124,13 @@ def test_selection_limits_the_agents(selection: Selection, listed: list[str]) ->
 
 
 def test_counts_are_of_the_selected_roles_in_any_condition() -> None:
-    selection = Selection(roles=frozenset({Role.CLIENT}), conditions=frozenset({Condition.READY}))
+    selection = Selection(roles=frozenset({Role.CLIENT}), states=frozenset({AgentState.READY}))
 
     assert overview_of(mixed(), selection).counts == {
-        Condition.NOT_LIVE: 1,
-        Condition.NOT_READY: 0,
-        Condition.UNKNOWN: 0,
-        Condition.READY: 1,
+        AgentState.NOT_LIVE: 1,
+        AgentState.NOT_READY: 0,
+        AgentState.UNKNOWN: 0,
+        AgentState.READY: 1,
     }
 
 
@@ -207,7 +208,7 @@ def test_failed_poll_of_a_ready_agent_is_explained() -> None:
     readings = [*LEADER[:3], failed(AUTOPILOT, FailureReason.UNAUTHORIZED, "HTTP 403")]
     remedy = FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
 
-    assert condition(*readings) is Condition.READY
+    assert state(*readings) is AgentState.READY
     assert row(*readings).problems == (
         Explanation(FailureReason.UNAUTHORIZED, "Poll of autopilot failed (HTTP 403).", remedy),
     )
@@ -271,8 +272,8 @@ def test_headline_without_servers_is_about_the_agents() -> None:
 
 
 def headline(*rows: ClusterRow, **counts: int) -> str:
-    """Return the headline for these clusters, and the numbers of agents by condition."""
-    return Overview({each: counts.get(each, 0) for each in Condition}, rows, ()).headline
+    """Return the headline for these clusters, and the numbers of agents by state."""
+    return Overview({each: counts.get(each, 0) for each in AgentState}, rows, ()).headline
 
 
 def test_headline_of_several_clusters_has_the_worst_and_counts_the_others() -> None:

@@ -16,10 +16,10 @@ from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.polling.events import LineKind
 from nomad_exporter.polling.store import Store
+from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.changes import DatedLine, Known, Line
+from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.events import MAX_CHANGES
 from tests.support.pages import NOW, agent, failed, fleet, get, handle, health, recorded, site_of, store_of
@@ -167,11 +167,11 @@ def test_page_of_an_agent_has_its_changes_only() -> None:
 
 
 def test_strip_has_the_time_since_the_last_change() -> None:
-    store, known, later = store_of(*CLIENT), Known(), NOW + 720.0
+    store, known, later = store_of(*CLIENT), FleetState(), NOW + 720.0
     for reading, at in ((CLIENT[0], NOW), (failed(HEALTH), NOW + 60.0)):
         store.record(agent("a1"), replace_reading(reading, began=at))
         fleet_now = [entry.snapshot for entry in store.entries()]
-        known = known.after(fleet_now, store.polled_clusters, at, Thresholds(max_age=9000.0))
+        known = next_state(known, fleet_now, store.polled_clusters, at, Thresholds(max_age=9000.0))
     site = replace(site_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), known=lambda: known)
     page = handle(site, get("/", accept=BROWSER), later).body.decode()
 

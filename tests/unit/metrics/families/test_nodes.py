@@ -7,8 +7,8 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.metrics.render import Rendered, render_agent
-from nomad_exporter.nomad.nodes import Node, Nodes
 from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, Reply
+from nomad_exporter.nomad.sources.nodes import Node, Nodes
 from nomad_exporter.polling.budget import Budget
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.store import Store

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.nomad.lenient import ERRORS, TooMany
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, Reply
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT, MEMBERS_LIMIT, REGIONS_LIMIT
+from nomad_exporter.nomad.sources.source import ERRORS, TooMany
 from tests.support.answers import recorded
 from tests.support.recordings import situations
 
@@ -233,3 +233,14 @@ def test_longer_list_of_members_is_rejected() -> None:
 def test_body_without_member_list_is_rejected(body: bytes) -> None:
     with pytest.raises(ERRORS):
         decode(body)
+
+
+@pytest.mark.parametrize(
+    ("names", "is_partial"),
+    [(["a", "b"], False), (["a", 7], True), (["a", "a"], True), ([f"s{n}" for n in range(MEMBERS_LIMIT + 1)], True)],
+    ids=["whole", "invalid", "duplicate", "too many"],
+)
+def test_answer_is_partial_if_a_member_is_left_out(names, is_partial):
+    listed = json.dumps({"Members": [{"Name": name, "Status": "alive"} for name in names]})
+
+    assert MEMBERS.read(Reply(200, listed.encode())).is_partial is is_partial

@@ -209,7 +209,7 @@ def test_response_of_another_service_is_foreign(reply: Reply) -> None:
     failure = HEALTH.read(reply)
 
     assert isinstance(failure, Failure)
-    assert (failure.is_foreign, failure.is_responsive, failure.is_unresponsive) == (True, False, False)
+    assert (failure.is_foreign, failure.proves_life, failure.counts_against_life) == (True, False, False)
 
 
 def test_recorded_error_of_nomad_is_not_foreign() -> None:

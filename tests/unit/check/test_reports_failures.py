@@ -1,8 +1,8 @@
-"""The failed polls of many agents, as a finding names them."""
+"""The failed polls of many agents, as a report names them."""
 
 from __future__ import annotations
 
-from nomad_exporter.check.failures import find_failures
+from nomad_exporter.check.reports import find_failures
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.polling.snapshot import Snapshot

@@ -1,4 +1,4 @@
-"""The quorum of several agents: one finding for each cluster, as on the path ``/health/quorum``."""
+"""The quorum of several agents: one report for each cluster, as on the path ``/health/quorum``."""
 
 from __future__ import annotations
 
@@ -9,12 +9,13 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from nomad_exporter.check.findings import Result, check, format_json
+from nomad_exporter.check.reports import Result, check, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.finding import State, format_lines
+from nomad_exporter.verdicts.output import format_lines
 from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
 from tests.unit.check.once import ALL, DENIED, ONCE, TIMED_OUT, UNRESOLVED, failed, server
@@ -29,7 +30,7 @@ def quorum(*fleet: Snapshot) -> Result:
 
 def lines(*fleet: Snapshot) -> list[str]:
     """Return the lines without the remedies."""
-    return [line for line in format_lines("quorum", quorum(*fleet).findings).splitlines() if not line.startswith(" ")]
+    return [line for line in format_lines("quorum", quorum(*fleet).reports).splitlines() if not line.startswith(" ")]
 
 
 def named(snapshot: Snapshot, **fields: Any) -> Snapshot:
@@ -74,22 +75,22 @@ def test_state_of_a_dead_cluster_is_that_of_the_path() -> None:
 
 
 def test_fault_of_the_exporter_is_unknown_with_its_remedy() -> None:
-    (finding,) = quorum(*(failed(number, UNRESOLVED) for number in (1, 2, 3))).findings
+    (report,) = quorum(*(failed(number, UNRESOLVED) for number in (1, 2, 3))).reports
 
-    assert (finding.state, finding.report.verdict.reason) == (State.UNKNOWN, VerdictReason.UNKNOWN)
-    assert finding.report.verdict.message.endswith(f"Not reporting: s1, s2, s3 ({UNRESOLVED}).")
-    assert finding.report.verdict.remedy == FAILURE_REASONS[FailureReason.DNS].remedy
+    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.UNKNOWN)
+    assert report.verdict.message.endswith(f"Not reporting: s1, s2, s3 ({UNRESOLVED}).")
+    assert report.verdict.remedy == FAILURE_REASONS[FailureReason.DNS].remedy
 
 
 @pytest.mark.parametrize(
     ("third", "state"),
     [
-        pytest.param(failed(3, DENIED), State.UNKNOWN, id="token"),
-        pytest.param(failed(3, REFUSED), State.CRITICAL, id="dead"),
-        pytest.param(server(3, health({Role.SERVER: NO_LEADER})), State.CRITICAL, id="unhealthy"),
+        pytest.param(failed(3, DENIED), CheckState.UNKNOWN, id="token"),
+        pytest.param(failed(3, REFUSED), CheckState.CRITICAL, id="dead"),
+        pytest.param(server(3, health({Role.SERVER: NO_LEADER})), CheckState.CRITICAL, id="unhealthy"),
     ],
 )
-def test_missing_voter_decides_the_state(third: Snapshot, state: State) -> None:
+def test_missing_voter_decides_the_state(third: Snapshot, state: CheckState) -> None:
     assert quorum(server(1), server(2), third).state is state
 
 
@@ -123,12 +124,12 @@ def test_dead_region_is_not_hidden_by_another() -> None:
 
 
 def test_dead_client_belongs_to_a_region_that_responds() -> None:
-    assert quorum(*(regional(number, "us", "us") for number in (1, 2, 3)), failed(4, REFUSED)).state is State.OK
+    assert quorum(*(regional(number, "us", "us") for number in (1, 2, 3)), failed(4, REFUSED)).state is CheckState.OK
 
 
 def test_named_agents_and_a_single_one_are_reported_themselves() -> None:
-    assert [finding.report.name for finding in check("quorum", HEALTHY, ["s2"], AT, ONCE).findings] == ["s2"]
-    assert [finding.report.name for finding in quorum(server(1)).findings] == ["s1"]
+    assert [report.name for report in check("quorum", HEALTHY, ["s2"], AT, ONCE).reports] == ["s2"]
+    assert [report.name for report in quorum(server(1)).reports] == ["s1"]
 
 
 def test_json_has_the_state_of_the_check_the_clusters_and_the_agents() -> None:

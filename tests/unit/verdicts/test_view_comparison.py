@@ -11,8 +11,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.comparison import authoritative_view, group_by_cluster, has_conflict, has_lasting_conflict
-from nomad_exporter.verdicts.view import View
+from nomad_exporter.verdicts.view import View, authoritative_view, group_by_cluster, has_conflict, has_lasting_conflict
 from tests.support.answers import HEALTHY, health
 from tests.support.fleets import (
     after_poll,

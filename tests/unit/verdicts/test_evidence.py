@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.verdicts.arithmetic import (
+from nomad_exporter.verdicts.evidence import (
     Evidence,
     EvidenceSource,
     VoterCount,
     basis,
     count_voters,
-    is_healthy,
+    is_proven_healthy,
     is_safe,
     is_unhealthy,
 )
@@ -33,13 +33,15 @@ DEAD = {EvidenceSource.GOSSIP: True, EvidenceSource.DIRECT: False}
 def safe(voters: Sequence[Evidence], trust_gossip: bool = False) -> list[bool]:
     """Return for each voter in turn whether stopping it is safe."""
     count = count_voters(voters, trust_gossip)
-    return [is_safe(count.healthy, count.quorum_size, is_healthy(evidence, trust_gossip)) for evidence in voters]
+    return [is_safe(count.healthy, count.quorum_size, is_proven_healthy(evidence, trust_gossip)) for evidence in voters]
 
 
 @given(voters=CLUSTERS, trust_gossip=st.booleans())
 def test_stopping_is_safe_only_if_a_healthy_majority_remains(voters: list[Evidence], trust_gossip: bool) -> None:
     for stopped, is_stop_safe in enumerate(safe(voters, trust_gossip)):
-        others = [is_healthy(evidence, trust_gossip) for index, evidence in enumerate(voters) if index != stopped]
+        others = [
+            is_proven_healthy(evidence, trust_gossip) for index, evidence in enumerate(voters) if index != stopped
+        ]
         assert is_stop_safe is (sum(others) > len(voters) // 2)
 
 
@@ -82,7 +84,7 @@ def test_voter_without_gossip_evidence_is_never_healthy(
     reduced = [dict(evidence) for evidence in voters]
     del reduced[index][EvidenceSource.GOSSIP]
 
-    assert not is_healthy(reduced[index], trust_gossip)
+    assert not is_proven_healthy(reduced[index], trust_gossip)
     before, after = safe(voters, trust_gossip), safe(reduced, trust_gossip)
     assert not [number for number, is_stop_safe in enumerate(after) if is_stop_safe and not before[number]]
 
@@ -101,9 +103,9 @@ def test_trusted_gossip_adds_only_voters_not_reported_unhealthy(
 def test_voter_is_either_healthy_or_unhealthy_or_unknown(voters: list[Evidence], trust_gossip: bool) -> None:
     count = count_voters(voters, trust_gossip)
 
-    assert not [evidence for evidence in voters if is_healthy(evidence, trust_gossip) and is_unhealthy(evidence)]
-    assert count.voters == len(voters)
-    assert count.healthy + count.unknown + sum(map(is_unhealthy, voters)) == count.voters
+    assert not [evidence for evidence in voters if is_proven_healthy(evidence, trust_gossip) and is_unhealthy(evidence)]
+    assert count.total == len(voters)
+    assert count.healthy + count.unknown + sum(map(is_unhealthy, voters)) == count.total
     assert count.unknown >= 0
 
 
@@ -188,8 +190,8 @@ def test_stopping_unhealthy_voter_costs_nothing(voters: int, healthy: int, is_st
 def test_healthy_voter_needs_all_sources_and_more_than_gossip(
     evidence: Evidence, healthy: bool, healthy_if_gossip_is_trusted: bool
 ) -> None:
-    assert is_healthy(evidence) is healthy
-    assert is_healthy(evidence, trust_gossip=True) is healthy_if_gossip_is_trusted
+    assert is_proven_healthy(evidence) is healthy
+    assert is_proven_healthy(evidence, trust_gossip=True) is healthy_if_gossip_is_trusted
 
 
 BY_ALL = {EvidenceSource.GOSSIP: True, EvidenceSource.DIRECT: True, EvidenceSource.AUTOPILOT: True}

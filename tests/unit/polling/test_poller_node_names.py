@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from nomad_exporter.polling.node_names import MAX_SECONDS, RETRY_SECONDS, with_node_name
+from nomad_exporter.polling.poller import NAME_RETRY_SECONDS, NAME_SECONDS, with_node_name
 from nomad_exporter.polling.snapshot import NodeName, Reading
 from tests.support.answers import HEALTHY, REFUSED, START, FakeClock, FakeWire, health, self_answer
 
@@ -49,7 +49,7 @@ def test_name_is_requested_for_a_client_without_name() -> None:
 
     assert reading.outcome.node_name == "worker-17"
     assert reading.node_name == NAMED
-    assert wire.requests == [(f"/v1/node/{NODE_ID}?stale", MAX_SECONDS)]
+    assert wire.requests == [(f"/v1/node/{NODE_ID}?stale", NAME_SECONDS)]
 
 
 def test_known_name_is_not_requested_again() -> None:
@@ -87,7 +87,7 @@ def test_failed_request_leaves_the_answer_without_name(reply: Reply | Failure) -
     assert reading.outcome.name == NODE_ID
 
 
-@pytest.mark.parametrize(("at", "requests"), [(0.0, 0), (RETRY_SECONDS - 1, 0), (RETRY_SECONDS, 1)])
+@pytest.mark.parametrize(("at", "requests"), [(0.0, 0), (NAME_RETRY_SECONDS - 1, 0), (NAME_RETRY_SECONDS, 1)])
 def test_failed_request_is_repeated_after_a_minute(at: float, requests: int) -> None:
     reading, wire = named(client(), UNNAMED, at=at)
 
@@ -96,9 +96,9 @@ def test_failed_request_is_repeated_after_a_minute(at: float, requests: int) -> 
 
 
 def test_repeated_failure_starts_another_minute() -> None:
-    reading, _ = named(client(), UNNAMED, DENIED, at=RETRY_SECONDS)
+    reading, _ = named(client(), UNNAMED, DENIED, at=NAME_RETRY_SECONDS)
 
-    assert reading.node_name == replace(UNNAMED, requested=START + RETRY_SECONDS)
+    assert reading.node_name == replace(UNNAMED, requested=START + NAME_RETRY_SECONDS)
 
 
 def test_request_has_what_is_left_of_the_timeout() -> None:

@@ -1,17 +1,17 @@
-"""Findings of a check about agents and clusters that were polled once, and their output as JSON. Pure functions."""
+"""The reports of a check on agents and clusters that were polled once. Pure functions."""
 
 from __future__ import annotations
 
 import json
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from itertools import islice
 from typing import Any
 
 from msgspec import structs
 
 from nomad_exporter.check.collect import NOT_POLLED
-from nomad_exporter.check.failures import NO_FAILURES, Failures, failures_of, find_failures
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
@@ -19,20 +19,19 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, Source, enabled_source
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.cluster import UNKNOWN_REGION, ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.finding import Finding, State, state_of, worst_first, worst_state
 from nomad_exporter.verdicts.live import is_answered_by_another, poll_problem
+from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict, worst_first
 from nomad_exporter.verdicts.quorum import NO_CONFIGURATION
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.report import (
     NOMAD_HEALTH,
+    CheckState,
+    Report,
     build_cluster_report,
     build_report,
-    clusters_to_dict,
     clusters_with_quorum,
-    summarize,
-    to_dict,
 )
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
+from nomad_exporter.verdicts.verdict import MAX_LISTED, Thresholds, Verdict, format_list, in_brackets, shorten
 
 ALWAYS = Instant(float("-inf"), float("-inf"))
 """An instant before any poll."""
@@ -44,19 +43,19 @@ NOT_POLLED_REMEDY = "Raise --timeout, or check fewer agents at a time, so that e
 class Result:
     """The result of a check."""
 
-    agents: Sequence[Finding]
-    clusters: Sequence[Finding] = ()
-    """The findings about clusters, which decide if there are any."""
+    agents: Sequence[Report]
+    clusters: Sequence[Report] = ()
+    """The reports about clusters, which decide if there are any."""
 
     @property
-    def findings(self) -> Sequence[Finding]:
-        """The findings that decide."""
+    def reports(self) -> Sequence[Report]:
+        """The reports that decide."""
         return self.clusters or self.agents
 
     @property
-    def state(self) -> State:
+    def state(self) -> CheckState:
         """The state of all together."""
-        return worst_state(self.findings)
+        return worst_first(self.reports)[0].state
 
 
 def required_sources(question: str, thresholds: Thresholds) -> tuple[Source[Any], ...]:
@@ -91,12 +90,12 @@ def check(
 # Agents.
 
 
-def _check_agent(question: str, evaluation: Evaluation, servers: Mapping[str, Failures], now: Instant) -> Finding:
-    """Return the finding about one agent; ``servers`` are the failures of the servers that are evidence, by cluster."""
+def _check_agent(question: str, evaluation: Evaluation, servers: Mapping[str, Failures], now: Instant) -> Report:
+    """Return the report about one agent; ``servers`` are the failures of the servers that are evidence, by cluster."""
     others = servers.get(evaluation.snapshot.agent.cluster, NO_FAILURES)
-    verdict = _name_failures(_VERDICTS[question](evaluation), others)
-    state, verdict = _conclude(verdict, [*failures_of(evaluation.snapshot), *others.kinds])
-    return Finding(state, build_report(evaluation, question, now, verdict))
+    failures = [*failures_of(evaluation.snapshot), *others.kinds]
+    verdict = _with_remedy(_name_failures(_VERDICTS[question](evaluation), others), failures)
+    return build_report(evaluation, question, now, verdict, is_proven=verdict.is_proven(failures))
 
 
 def _live(evaluation: Evaluation) -> Verdict:
@@ -120,7 +119,7 @@ def _health(evaluation: Evaluation) -> Verdict:
 
 
 def _failed_poll(question: Question, failure: Failure | None) -> Verdict:
-    return poll_problem(failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.").to_verdict(question)
+    return poll_problem(question, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
 
 
 _VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {
@@ -134,18 +133,13 @@ _VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {
 # Clusters.
 
 
-def _check_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Finding]:
+def _check_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:
     fleet = {each.snapshot.agent.name: each.snapshot for each in evaluations}
     names = {snapshot.agent.cluster for snapshot in fleet.values()}
-    regions = _assumed_regions(fleet.values())
+    regions = {cluster: _assumed_region(agents) for cluster, agents in _by_cluster(fleet.values()).items()}
     assumed = [replace(each, snapshot=_assume_labels(each.snapshot, regions)) for each in evaluations]
     clusters = clusters_with_quorum(cluster_states(assumed, names, now, thresholds))
     return [_check_cluster(cluster, [fleet[name] for name in cluster.agents]) for cluster in clusters]
-
-
-def _assumed_regions(fleet: Iterable[Snapshot]) -> Mapping[str, str]:
-    """Return the region of the agents that do not report one, by cluster."""
-    return {cluster: _assumed_region(agents) for cluster, agents in _by_cluster(fleet).items()}
 
 
 def _assumed_region(agents: Sequence[Snapshot]) -> str:
@@ -165,17 +159,17 @@ def _assume_labels(snapshot: Snapshot, regions: Mapping[str, str]) -> Snapshot:
     return structs.replace(snapshot, agent=replace(agent, roles=roles, region=region))
 
 
-def _check_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Finding:
+def _check_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report:
     failed, failures = find_failures(servers), [failure for server in servers if (failure := server[HEALTH].failure)]
     status, verdict = cluster.status, cluster_verdict(cluster)
     # A check polls once, so it knows no Raft configuration of servers that do not respond.
     if not cluster.quorums and 0 < len(failures) == len(servers):
         status, verdict = ClusterStatus.UNKNOWN, Verdict(Question.QUORUM, VerdictReason.UNKNOWN, NO_CONFIGURATION)
-        if all(failure.is_silent for failure in failures):
+        if all(failure.counts_as_lost_voter for failure in failures):
             message = f"No server responds: {failed.describe()}."
             status, verdict = ClusterStatus.QUORUM_LOST, Verdict(Question.QUORUM, VerdictReason.QUORUM_LOST, message)
-    state, verdict = _conclude(_name_failures(verdict, failed), failed.kinds)
-    return Finding(state, build_cluster_report(cluster, verdict, status))
+    verdict = _with_remedy(_name_failures(verdict, failed), failed.kinds)
+    return build_cluster_report(cluster, verdict, status, is_proven=verdict.is_proven(failed.kinds))
 
 
 # Evidence.
@@ -202,13 +196,11 @@ def _name_failures(verdict: Verdict, evidence: Failures) -> Verdict:
     return replace(verdict, message=f"{verdict.message} Not reporting: {failures}.") if failures else verdict
 
 
-def _conclude(verdict: Verdict, failures: Sequence[Failure]) -> tuple[State, Verdict]:
-    """Return the state of a verdict that rests on polls with these failures; if nothing else is known, a remedy."""
-    state = state_of(verdict, failures)
-    if not failures or (state is not State.UNKNOWN and verdict.reason is not VerdictReason.UNKNOWN):
-        return state, verdict
-    remedy = NOT_POLLED_REMEDY if NOT_POLLED in failures else failure_remedy(failures[0])
-    return state, replace(verdict, own_remedy=remedy)
+def _with_remedy(verdict: Verdict, failures: Sequence[Failure]) -> Verdict:
+    """Return the verdict, with the remedy for the failed polls if they are why nothing is known."""
+    if not failures or (verdict.is_proven(failures) and verdict.reason is not VerdictReason.UNKNOWN):
+        return verdict
+    return replace(verdict, own_remedy=NOT_POLLED_REMEDY if NOT_POLLED in failures else failure_remedy(failures[0]))
 
 
 # Output.
@@ -216,11 +208,14 @@ def _conclude(verdict: Verdict, failures: Sequence[Failure]) -> tuple[State, Ver
 
 def downgrade_critical(result: Result) -> Result:
     """Return the result with WARNING instead of CRITICAL."""
-    return Result(*([_downgrade(finding) for finding in findings] for findings in (result.agents, result.clusters)))
-
-
-def _downgrade(finding: Finding) -> Finding:
-    return replace(finding, state=State.WARNING) if finding.state is State.CRITICAL else finding
+    agents, clusters = (
+        [
+            replace(report, state=CheckState.WARNING) if report.state is CheckState.CRITICAL else report
+            for report in reports
+        ]
+        for reports in (result.agents, result.clusters)
+    )
+    return Result(agents, clusters)
 
 
 def format_json(question: str, result: Result) -> str:
@@ -229,14 +224,53 @@ def format_json(question: str, result: Result) -> str:
     Several agents and their clusters are listed, too. A cluster has a state of its own, so only its entry in the list
     has that.
     """
-    reports = [finding.report for finding in worst_first(result.findings)]
+    reports = worst_first(result.reports)
     failing = [report for report in reports if not report.verdict.ok]
     if result.clusters:
-        found = {**clusters_to_dict(reports), "clusters": [to_dict(finding.report) for finding in result.clusters]}
+        found = {**clusters_to_dict(reports), "clusters": [to_dict(report) for report in result.clusters]}
     elif len(reports) == 1:
         found = {**to_dict(reports[0])}
     else:
         found = {**summarize(question, len(reports), len(reports) - len(failing), failing)}
-    agents = [{"state": each.state.name, **to_dict(each.report)} for each in result.agents]
+    agents = [{"state": each.state.name, **to_dict(each)} for each in result.agents]
     listed = {"agents": agents} if len(agents) > 1 else {}
     return json.dumps({"verdict": question, **found, "state": result.state.name, **listed}, indent=2)
+
+
+# Failed polls, reduced to what a report needs, so that no agent is compared with every other.
+
+
+@dataclass(frozen=True, slots=True)
+class Failures:
+    """The failed polls of several agents."""
+
+    names: Mapping[str, str] = field(default_factory=dict)
+    """The names of the agents, by the text of the first failure of each."""
+    kinds: Sequence[Failure] = ()
+    """The first failure, and the first of each other kind: the state of a report depends on the kinds alone."""
+
+    def describe(self, known: str = "") -> str:
+        """Return the first agents with their failures, except for failures that the text ``known`` has."""
+        described = (f"{names}{failure}" for failure, names in self.names.items() if failure not in known)
+        return ", ".join(shorten([*islice(described, MAX_LISTED + 1)]))
+
+
+NO_FAILURES = Failures()
+
+
+def failures_of(snapshot: Snapshot) -> list[Failure]:
+    """Return the failures of the newest polls of an agent."""
+    return [state.failure for state in snapshot.source_states if state.failure]
+
+
+def find_failures(agents: Iterable[Snapshot]) -> Failures:
+    """Return the failures of the newest polls of these agents."""
+    names: dict[str, list[str]] = defaultdict(list)
+    kinds: dict[tuple[bool, ...], Failure] = {}
+    for agent in agents:
+        failures = failures_of(agent)
+        if failures:
+            names[in_brackets(failures[0])].append(agent.agent.name)
+        for failure in failures:
+            kinds.setdefault((failure.is_own, failure.is_foreign, failure == NOT_POLLED), failure)
+    return Failures({failure: format_list(failed) for failure, failed in names.items()}, [*kinds.values()])

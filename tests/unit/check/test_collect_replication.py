@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from nomad_exporter.check.collect import collect
-from nomad_exporter.check.replication import poll_again, poll_leaders
+from nomad_exporter.check.collect import collect, poll_again, poll_leaders
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.nomad import tokens as tokens_module
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.nomad.tokens import PATH
-from nomad_exporter.polling import tokens as tokens_module
-from nomad_exporter.polling.tokens import RETRY_SECONDS, Tokens
+from nomad_exporter.nomad.tokens import PATH, RETRY_SECONDS, Tokens
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 
 ONE, OTHER = Secret("one"), Secret("other")
