@@ -16,11 +16,9 @@ from nomad_exporter import __version__, clock, logs
 from nomad_exporter.change_log import ChangeLog
 from nomad_exporter.clock import Instant
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.intervals import PollConfig
-from nomad_exporter.config.losses import refuse_loss
-from nomad_exporter.config.model import Config
+from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.config.web_config import CurrentWebConfig
+from nomad_exporter.config.watch import CurrentWebConfig, refuse_loss
 from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics

@@ -1,23 +1,18 @@
-"""The log of changes: what the readings changed, and, once a second, which verdicts changed.
-
-Of many equal lines about different agents, one line remains. A thread of its own evaluates the verdicts: with 5,000
-agents that takes about 10 ms, too long for the event loop. And a log that blocks then stops neither the event loop nor
-the schedule.
-"""
+"""The log of changes: what each reading changed, and which verdicts changed since the last check."""
 
 from __future__ import annotations
 
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
-from nomad_exporter.line_limits import LineGroups, LineLimits
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.polling.transitions import EVENTS, Change
-from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes
+from nomad_exporter.polling.transitions import EVENTS, Change, Event, LineKind
+from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes, name_agents
 
 CHECK_SECONDS = 1.0
 """How often verdicts are evaluated for the log."""
@@ -58,7 +53,7 @@ class ChangeLog:
     def log_changes(self, agent: Agent, changed: Sequence[Change]) -> None:
         """Log the changes that one reading of ``agent`` caused."""
         if changed:  # As of few readings.
-            self._add(_to_line(agent, change) for change in changed)
+            self._add(Line(EVENTS[each.event], {"event": each.event, **each.fields}, agent.name) for each in changed)
 
     def recent(self) -> list[DatedLine]:
         """Return the newest lines, the oldest first."""
@@ -90,12 +85,13 @@ class ChangeLog:
     def _add(self, lines: Iterable[Line]) -> None:
         now = self._clock()
         with self._lock:
-            written = [line for line in lines if self._admit(line, now.monotonic)]
+            written = [
+                line
+                for line in lines
+                if self._limits.admit(line, now.monotonic) and self._groups.add(line, now.monotonic)
+            ]
             self._recent.extend((now, line) for line in written)
         _write(written)
-
-    def _admit(self, line: Line, now: float) -> bool:
-        return self._limits.admit(line, now) and self._groups.add(line, now)
 
     def _write_ended(self, now: Instant) -> None:
         with self._lock:
@@ -104,11 +100,124 @@ class ChangeLog:
         _write(ended)
 
 
-def _to_line(agent: Agent, change: Change) -> Line:
-    return Line(EVENTS[change.event], {"event": change.event, **change.fields}, agent.name)
-
-
 def _write(lines: Iterable[Line]) -> None:
     for line in lines:
         fields: dict[str, Any] = {**line.all_fields}
         _log.log(line.kind.level, line.kind.message, **fields)
+
+
+# Limits: no agent fills the log, and many equal lines become one.
+
+
+MAX_EQUAL_LINES = 5
+"""How many equal lines are written at once; the further lines of the same moment are counted."""
+
+MOMENT_SECONDS = 1.0
+"""How long lines are counted until one line reports their number."""
+
+MAX_GROUPS = 1000
+"""The maximum number of groups; a line that would begin another group is written at once."""
+
+MAX_LINES = 20
+"""How many lines about one agent and one kind of change are written in ``WINDOW_SECONDS``; the others are counted.
+
+A region can fail at once, and an agent can send anything.
+"""
+
+WINDOW_SECONDS = 60.0
+
+
+@dataclass(slots=True)
+class _Window:
+    """The lines of one kind about one subject since ``began``, in numbers."""
+
+    began: float
+    admitted: int = 0
+    omitted: int = 0
+
+
+class LineLimits:
+    """The numbers of lines about each agent or cluster, by kind, in its last minute; not safe for threads.
+
+    Times are in monotonic seconds.
+    """
+
+    def __init__(self) -> None:
+        self._windows: dict[tuple[str, str], _Window] = {}
+
+    def admit(self, line: Line, now: float) -> bool:
+        """Return whether a line is to be written; otherwise it is counted."""
+        subject = line.agent or "/".join(line.fields.get(name, "") for name in ("nomad_cluster", "nomad_region"))
+        window = self._windows.setdefault((subject, line.fields.get("event", "")), _Window(now))
+        if window.admitted >= MAX_LINES:
+            window.omitted += 1
+            return False
+        window.admitted += 1
+        return True
+
+    def end(self, now: float) -> list[Line]:
+        """End the windows that began at least ``WINDOW_SECONDS`` ago, and return a line for each with omitted lines."""
+        ended = {key: window for key, window in self._windows.items() if now - window.began >= WINDOW_SECONDS}
+        for key in ended:
+            del self._windows[key]
+        return [_omission(*key, window.omitted) for key, window in ended.items() if window.omitted]
+
+
+def _omission(subject: str, event: str, number: int) -> Line:
+    return Line(EVENTS[Event.TRUNCATED], {"event": Event.TRUNCATED, "of": event, "changes": str(number)}, subject)
+
+
+@dataclass(slots=True)
+class _Group:
+    """Equal lines of one moment, which began at ``began``: how many were ``written``, and those that wait, by agent."""
+
+    began: float
+    written: int = 0
+    waiting: dict[str, Line] = field(default_factory=dict)
+
+
+_Key = tuple[LineKind, tuple[tuple[str, str], ...]]
+
+
+class LineGroups:
+    """The groups of equal lines of the last moment. Times are in monotonic seconds; not safe for threads.
+
+    After ``MAX_EQUAL_LINES`` equal lines, the others wait for the end of the moment. They then become one line. While
+    such lines continue, there is one line for each moment.
+    """
+
+    def __init__(self) -> None:
+        self._groups: dict[_Key, _Group] = {}
+
+    def add(self, line: Line, now: float) -> bool:
+        """Add a line and return whether it is to be written at once; otherwise it waits for the end of the moment."""
+        group = self._group(line, now) if line.agent else None
+        if group and group.written >= MAX_EQUAL_LINES:
+            group.waiting.setdefault(line.agent, line)
+            return False
+        if group:
+            group.written += 1
+        return True
+
+    def end(self, now: float) -> list[Line]:
+        """End the moments that began at least ``MOMENT_SECONDS`` ago, and return the lines to write."""
+        ended = {key: group for key, group in self._groups.items() if now - group.began >= MOMENT_SECONDS}
+        for key, group in ended.items():
+            if group.waiting:
+                self._groups[key] = _Group(now, MAX_EQUAL_LINES)
+            else:
+                del self._groups[key]
+        return [_combine(list(group.waiting.values())) for group in ended.values() if group.waiting]
+
+    def _group(self, line: Line, now: float) -> _Group | None:
+        """Return the group of a line; None if there are too many groups for a new one."""
+        key = (line.kind, tuple(line.fields.items()))
+        if key not in self._groups and len(self._groups) < MAX_GROUPS:
+            self._groups[key] = _Group(now)
+        return self._groups.get(key)
+
+
+def _combine(lines: list[Line]) -> Line:
+    """Return one line for equal lines about different agents, with their number and the first names."""
+    first, *others = lines
+    return Line(first.kind, {**first.fields, **name_agents([line.agent for line in lines])}) if others else first

@@ -180,12 +180,14 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
 
 
 def _check_config(config: Config, file: File) -> int:
-    from nomad_exporter.config import web_config
+    from nomad_exporter.config.watch import load_web_config
 
     check_credentials(config.agents, file.agents)
-    web = web_config.load(config.server.web_config_file)
+    web = load_web_config(config.server.web_config_file)
     print_warnings((*config.warnings, *web.errors, *web.warnings))
-    click.echo(printable(f"Configuration is valid: {_summary(config)}."))
+    agents = format_list([f"{agent.name} at {agent.address}" for agent in config.agents])
+    summary = f"monitoring {agents}; serving on {', '.join(map(str, config.server.listen))}"
+    click.echo(printable(f"Configuration is valid: {summary}."))
     return 0
 
 
@@ -209,11 +211,6 @@ def _node_name(agent: Agent) -> str:
     from nomad_exporter.nomad.naming import node_name
 
     return node_name(agent)
-
-
-def _summary(config: Config) -> str:
-    agents = format_list([f"{agent.name} at {agent.address}" for agent in config.agents])
-    return f"monitoring {agents}; serving on {', '.join(map(str, config.server.listen))}"
 
 
 def _open_standard_streams() -> None:

@@ -58,7 +58,9 @@ class GroupedHelp(click.Command):
         groups: dict[str, list[tuple[str, str]]] = {}
         for parameter in self.get_params(ctx):
             if isinstance(parameter, click.Option) and (record := parameter.get_help_record(ctx)):
-                groups.setdefault(_heading(parameter), []).append(record)
+                setting = SETTINGS.get(parameter.name or "")
+                heading = SECTIONS[setting.section] if setting else _GENERAL
+                groups.setdefault(heading, []).append(record)
         for heading, records in groups.items():
             with formatter.section(heading):
                 formatter.write_dl(records, col_max=_MAX_OPTION_WIDTH)
@@ -89,11 +91,6 @@ def _explain_unknown(error: click.NoSuchOption, arguments: Sequence[str], known:
 
 def _is_go_flag(text: str, short: str) -> bool:
     return len(short) == 2 and text.startswith(short) and len(text) > 2
-
-
-def _heading(parameter: click.Parameter) -> str:
-    setting = SETTINGS.get(parameter.name or "")
-    return SECTIONS[setting.section] if setting else _GENERAL
 
 
 def options(flags: Collection[str] = frozenset(_PUBLIC)) -> list[click.Parameter]:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from nomad_exporter import clock
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import ServerConfig
-from nomad_exporter.config.web_config import CurrentWebConfig
+from nomad_exporter.config.watch import CurrentWebConfig
 from nomad_exporter.server.guard import Guard
 from nomad_exporter.server.http import request_response
 from nomad_exporter.server.listen import CannotListen, Listen, address_of, inherited, listen
@@ -38,7 +38,9 @@ def open_listeners(
 
 def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int) -> Listener:
     """Return the listener for all pages. Every request passes the functions from the last to the first."""
-    _check_telemetry_path(config.telemetry_path)
+    others = {route.path for route in ROUTES} - {"/", "/metrics"}
+    if config.telemetry_path in others:
+        raise ConfigError("telemetry_path", f"must not be the path of another page (got {config.telemetry_path!r})")
     routes = build_routes(config.telemetry_path)
     respond = responder(get_site, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)
@@ -64,12 +66,6 @@ def _open_probes(config: ServerConfig, get_site: GetSite, max_connections: int) 
         application=request_response(respond),
         protocol=limited_protocol(max_connections),
     )
-
-
-def _check_telemetry_path(path: str) -> None:
-    others = {route.path for route in ROUTES} - {"/", "/metrics"}
-    if path in others:
-        raise ConfigError("telemetry_path", f"must not be the path of another page (got {path!r})")
 
 
 def _listen(field: str, addresses: Sequence[Listen], mode: int) -> list[socket.socket]:

@@ -6,7 +6,7 @@ import contextlib
 import resource
 from dataclasses import dataclass
 
-from nomad_exporter.server.crowd import MAX_CONNECTIONS
+from nomad_exporter.server.protocol import MAX_CONNECTIONS
 
 RESERVED_FILES = 200
 """How many open files polls leave to the web server, the log and the configuration."""

@@ -82,7 +82,9 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
     file = content or read_file(raw)
     from_file = {field: value for field, value in file.settings.items() if field in raw.defaults}
     try:
-        settings = Settings(**{**raw.values, **_secrets(raw.environment), **from_file})
+        texts = {field: raw.environment.get(setting.nomad[0]) for field, setting in SETTINGS.items() if setting.secret}
+        secrets = {field: _parse_secret(field, text) if text else None for field, text in texts.items()}
+        settings = Settings(**{**raw.values, **secrets, **from_file})
         if file.agents is None:
             agents, about_agents = _default_agent(raw, settings, host_name, get_node_name)
         else:
@@ -126,11 +128,6 @@ def _like(origin: str, setting: Setting) -> str:
     if origin.startswith("-") or not origin:
         return setting.flag
     return setting.nomad[0] if setting.nomad and not origin.startswith(PREFIX) else setting.variables[0]
-
-
-def _secrets(environment: Mapping[str, str]) -> dict[str, Any]:
-    texts = {field: environment.get(setting.nomad[0]) for field, setting in SETTINGS.items() if setting.secret}
-    return {field: _parse_secret(field, text) if text else None for field, text in texts.items()}
 
 
 def _parse_secret(field: str, text: str) -> Any:
@@ -206,7 +203,9 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, No
             try:
                 function(*arguments)
             except CredentialError as error:
-                raise _locate_file(field, error, entries[index] if entries else {}) from None
+                node = (entries[index] if entries else {}).get(SETTINGS[field].key)
+                located = DocumentError(node.describe(str(error))) if node else ConfigError(field, str(error))
+                raise located from None
 
 
 _Check = tuple[Callable[..., object], tuple[Any, ...]]
@@ -234,8 +233,3 @@ def _check_key_pair(cert_file: Path, key_file: Path) -> None:
     from nomad_exporter.nomad import tls
 
     load_key_pair(tls.unverified_context(), cert_file, key_file)
-
-
-def _locate_file(field: str, error: Exception, entries: Mapping[str, Node]) -> Exception:
-    node = entries.get(SETTINGS[field].key)
-    return DocumentError(node.describe(str(error))) if node else ConfigError(field, str(error))

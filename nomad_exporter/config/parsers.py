@@ -156,7 +156,9 @@ def agent_url(text: str) -> AgentUrl:
         return AgentUrl(_socket_address(parts))
     if parts.scheme not in _DEFAULT_PORTS or not parts.netloc:
         raise ValueError(_AGENT_URL)
-    _refuse_rest(parts)
+    # A prefix that was dropped would poll another path.
+    if parts.path.strip("/") or parts.query or parts.fragment:
+        raise ValueError("must end after the port: Nomad serves its API at the root, not below a path")
     scheme: Scheme = "https" if parts.scheme == "https" else "http"
     host, port = _host(parts), _port(parts)
     return AgentUrl(Address(scheme, host, port or _DEFAULT_PORTS[scheme]), _user_info(parts), port is not None)
@@ -174,12 +176,6 @@ def _socket_address(parts: SplitResult) -> Address:
     if not parts.path.startswith("/") or parts.netloc or parts.query or parts.fragment:
         raise ValueError("must be a URL such as unix:///path/to/api.sock")
     return Address("unix", path=parts.path)
-
-
-def _refuse_rest(parts: SplitResult) -> None:
-    """Refuse what follows the port. Nomad serves its API at the root, and a dropped prefix would poll another path."""
-    if parts.path.strip("/") or parts.query or parts.fragment:
-        raise ValueError("must end after the port: Nomad serves its API at the root, not below a path")
 
 
 def _host(parts: SplitResult) -> str:

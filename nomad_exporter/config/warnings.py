@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
-from ipaddress import ip_address
 
 from nomad_exporter.config.file import AgentEntries
 from nomad_exporter.config.parsers import agent_url
@@ -26,13 +25,12 @@ _OF_SERVICE = re.compile(r"(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TC
 def variable_warnings(environment: Mapping[str, str]) -> Iterator[str]:
     """Yield a warning for each variable of the exporter that no setting has, with the variable that is meant."""
     for name, value in environment.items():
-        if name.startswith(PREFIX) and _MEANT.get(name) != name and not _is_of_service(name, value):
+        # NOMAD_EXPORTER_PORT is a URL if Kubernetes has set it, and a number if a user meant to set the port.
+        is_of_service = bool(_OF_SERVICE.fullmatch(name.removeprefix(PREFIX))) or (
+            name.endswith("_PORT") and "://" in value
+        )
+        if name.startswith(PREFIX) and _MEANT.get(name) != name and not is_of_service:
             yield f"{name} is ignored: unknown variable{_meant(name)}"
-
-
-def _is_of_service(name: str, value: str) -> bool:
-    # NOMAD_EXPORTER_PORT is a URL if Kubernetes has set it, and a number if a user meant to set the port.
-    return bool(_OF_SERVICE.fullmatch(name.removeprefix(PREFIX))) or (name.endswith("_PORT") and "://" in value)
 
 
 def _meant(name: str) -> str:
@@ -70,30 +68,19 @@ def file_warnings(listed: Sequence[AgentEntries], agents: Sequence[Agent]) -> It
 def exposure_warnings(agents: Sequence[Agent]) -> Iterator[str]:
     """Yield a warning for each way in which others could read the token or the password of some agents."""
     for problem, is_exposed in _EXPOSURES.items():
-        names = [agent.name for agent in agents if _has_secret(agent) and is_exposed(agent)]
+        names = [agent.name for agent in agents if agent.credentials != Credentials() and is_exposed(agent)]
         if names:
             yield f"token or password for {format_list(names)} {problem}"
 
 
 _EXPOSURES: Mapping[str, Callable[[Agent], bool]] = {
     "is sent over plain HTTP to another machine; use https": lambda agent: (
-        agent.address.scheme == "http" and not _is_loopback(agent.address.http_host)
+        agent.address.scheme == "http" and not agent.address.is_local
     ),
     "is sent to any server, as skip_verify is set; set ca_file instead": lambda agent: (
         agent.address.scheme == "https" and agent.tls.skip_verify
     ),
 }
-
-
-def _has_secret(agent: Agent) -> bool:
-    return agent.credentials != Credentials()
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost" or host.endswith(".localhost")
 
 
 def _no_port(address: Address) -> str:

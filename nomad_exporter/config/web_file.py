@@ -22,6 +22,7 @@ from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.parsers import count, path
 from nomad_exporter.config.yaml import Node
+from nomad_exporter.credential_files import fingerprint
 from nomad_exporter.nomad import durations
 from nomad_exporter.server.guard import RateLimit, WebConfig
 from nomad_exporter.server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
@@ -33,24 +34,26 @@ Entries = Mapping[str, Node]
 
 def read(file: Path) -> WebConfig:
     """Return the content of a file, with the certificates that it names. Raises ConfigError or DocumentError."""
+    # Each fingerprint is older than the content in use, so that a change meanwhile is noticed.
+    state = fingerprint([file])
     try:
-        return _web_config(file, yaml.read(file))
+        document = yaml.read(file)
     except UnreadableFile as error:
         raise ConfigError("web_config_file", str(error)) from None
-
-
-def _web_config(file: Path, document: Node) -> WebConfig:
     top = _entries(document, SECTIONS)
     tls = _entries(top.get("tls_server_config"), SECTIONS["tls_server_config"])
     http = _entries(top.get("http_server_config"), SECTIONS["http_server_config"])
     limit = _entries(top.get("rate_limit"), SECTIONS["rate_limit"])
     users = _users(top["basic_auth_users"]) if "basic_auth_users" in top else {}
+    credentials = [_file(node) for key, node in tls.items() if key.endswith("_file")]
+    state += fingerprint(credentials)
     return WebConfig(
         context=_context(top["tls_server_config"], tls) if "tls_server_config" in top else None,
         headers={name: _header(name, node) for name, node in _entries(http.get("headers"), HEADERS).items()},
         users=users,
         rate_limit=_rate_limit(top["rate_limit"], limit) if "rate_limit" in top else None,
-        files=(file, *(_file(node) for key, node in tls.items() if key.endswith("_file"))),
+        files=(file, *credentials),
+        fingerprint=state,
         keys=frozenset({*top, *(key.removesuffix("_file") for key in tls)}),  # A file and its text have one key.
         errors=() if tls or users else (f"{file} demands neither TLS nor a password: everyone is served",),
         warnings=tuple(_warnings(top, http)),

@@ -115,7 +115,9 @@ def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rende
     polls = {state.source: _render_polls(state, previous, labels) for state in snapshot.source_states}
     history = _render_history(snapshot.history, previous, labels)
     if source is None or previous is None:
-        rendered = Rendered(snapshot, labels, _render_agent_info(snapshot.agent, labels), polls, history)
+        configured = (format_label(name, value) for name, value in snapshot.agent.labels)
+        info = render_family(AGENT_INFO, snapshot.agent, ",".join((labels, *configured)))
+        rendered = Rendered(snapshot, labels, info, polls, history)
         answered = [source for source in ANSWERS if snapshot[source].answer is not None]
     else:
         answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
@@ -203,11 +205,6 @@ def agent_labels(agent: Agent) -> str:
 def name_labels(name: str, cluster: str) -> str:
     """Return the labels of every series about an agent, or a node, with this name."""
     return ",".join((format_label("agent", name), format_label("nomad_cluster", cluster)))
-
-
-def _render_agent_info(agent: Agent, labels: str) -> bytes:
-    configured = (format_label(name, value) for name, value in agent.labels)
-    return render_family(AGENT_INFO, agent, ",".join((labels, *configured)))
 
 
 # Few readings change the counts, and each changes the state of one source: the other chunks are those of ``previous``.

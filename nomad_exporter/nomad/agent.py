@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from dataclasses import KW_ONLY, dataclass, field
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Literal
 
@@ -51,6 +52,14 @@ class Address:
     def http_host(self) -> str:
         """The host for HTTP and TLS, without the zone of an IPv6 address: only this machine knows the zone."""
         return self.host.partition("%")[0]
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the address is a Unix socket or a loopback address."""
+        try:
+            return self.scheme == "unix" or ip_address(self.http_host).is_loopback
+        except ValueError:
+            return self.host == "localhost" or self.host.endswith(".localhost")
 
     @property
     def host_port(self) -> str:

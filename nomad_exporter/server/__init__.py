@@ -3,11 +3,11 @@
 A client passes these modules, from its first byte to the response:
 
 - ``listen``: the sockets
-- ``accept``: the TLS handshake, with the context that ``tls`` builds
-- ``crowd``: the number of connections, in all and of one client
-- ``protocol``: the size and the time of each request and response
-- ``guard``: the rate limit and the password, which ``passwords`` verifies
+- ``uvicorn``: the accepted connection and its handshake, with the context that ``tls`` builds
+- ``protocol``: the number of connections, and the size and the time of each request and response
 - ``http``: requests and responses as values
+- ``guard``: the rate limit and the password
+- ``lanes``: threads for responses that take long
 
-``uvicorn`` runs them, and handles the signals. ``systemd`` reports to the service manager.
+``systemd`` reports to the service manager.
 """

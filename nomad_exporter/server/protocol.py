@@ -5,16 +5,58 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+import typing
+from collections import Counter
 from collections.abc import Callable, Collection
 from http import HTTPStatus
-from typing import cast
+from typing import TypeVar, cast
 
 from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from nomad_exporter.server.crowd import MAX_CONNECTIONS, find_surplus
 from nomad_exporter.server.http import Response, serialize_last, text
 from nomad_exporter.server.tls import is_allowed
+
+MAX_CONNECTIONS = 150
+"""Maximum number of connections of all clients; each is an open file."""
+
+MAX_SHARE = 2 / 3
+"""The share of the connections that one client may have; all clients of a Unix socket are one."""
+
+
+class Connection(typing.Protocol):
+    """A connection of a client: the ``host`` of the client, when it began, and whether no response is being made."""
+
+    @property
+    def host(self) -> str: ...
+
+    @property
+    def began(self) -> float: ...
+
+    @property
+    def is_idle(self) -> bool: ...
+
+
+C = TypeVar("C", bound=Connection)
+
+
+def find_surplus(connections: Collection[C], new: C, limit: int = MAX_CONNECTIONS) -> C | None:
+    """Choose the connection to close when ``new`` is one too many; None if there is room.
+
+    It is the oldest idle connection of the client of ``new``, if that client has more than its share, or else of the
+    client with the most connections; ``new`` itself if none of them is idle.
+    """
+    by_host = Counter(connection.host for connection in connections)
+    has_share = by_host[new.host] <= limit * MAX_SHARE
+    if len(connections) <= limit and has_share:
+        return None
+    host = by_host.most_common(1)[0][0] if has_share else new.host
+    idle = [each for each in connections if each.host == host and each.is_idle and each is not new]
+    return min(idle, key=lambda connection: connection.began, default=new)
+
+
+# The limits of one connection.
+
 
 MAX_HEAD_BYTES = 64 * 1024
 """Maximum size of the target and the headers of a request; Prometheus sends less than 1 kB."""

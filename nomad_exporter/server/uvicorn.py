@@ -6,18 +6,20 @@ import asyncio
 import contextlib
 import signal
 import socket
+import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 
 import uvicorn
 import uvloop
 
 from nomad_exporter import logs
-from nomad_exporter.server.accept import GetContext, accept
 from nomad_exporter.server.http import Application
 from nomad_exporter.server.protocol import Protocol
+from nomad_exporter.server.tls import CLIENT
 
 _log = logs.get_logger(__name__)
 
@@ -26,6 +28,9 @@ GRACE_SECONDS = 1
 
 THREADS = 5
 """One for each lane: scrapes, pages, passwords, and verdicts at both kinds of addresses."""
+
+GetContext = Callable[[], ssl.SSLContext | None]
+"""Returns the TLS context of new connections; None for plain HTTP."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -148,3 +153,67 @@ def _run_safely(task: Callable[[], object]) -> None:
         task()
     except Exception as error:  # noqa: BLE001  # An exception would end _tick, and no handler would report it.
         _log.error("background task failed", error=type(error).__name__)
+
+
+# Accepting connections.
+
+# The event loop's own server would keep the TLS context of its start, and would count no connection before the end of
+# its handshake: clients could take all files by handshakes that never end.
+
+
+PAUSE_SECONDS = 0.1
+"""How long to wait if no connection can be accepted, as no file is free."""
+
+MAX_AT_ONCE = 32
+"""How many connections are accepted in one round of the event loop."""
+
+
+async def accept(listening: socket.socket, new_protocol: Callable[[], Protocol], get_context: GetContext) -> None:
+    """Accept the connections of a socket until the task is cancelled."""
+    loop = asyncio.get_running_loop()
+    listening.setblocking(False)
+    tasks: set[asyncio.Task[None]] = set()  # The event loop itself keeps no reference to a task.
+    while True:
+        try:
+            accepted = [await loop.sock_accept(listening), *_accept_others(listening)]
+        except OSError:
+            await asyncio.sleep(PAUSE_SECONDS)
+            continue
+        for client, address in accepted:
+            context, protocol = get_context(), new_protocol()
+            host = str(address[0]) if isinstance(address, tuple) else ""
+            protocol.begin(client, host, partial(_is_current, get_context, context))
+            task = loop.create_task(_connect(client, protocol, context))
+            tasks.add(task)
+            task.add_done_callback(tasks.discard)
+
+
+def _accept_others(listening: socket.socket) -> Iterator[tuple[socket.socket, object]]:
+    """Accept the connections that wait already, up to a limit."""
+    # In each of its rounds, the event loop waits for its turn among the threads that compute.
+    with contextlib.suppress(OSError):
+        for _ in range(MAX_AT_ONCE - 1):
+            client, address = listening.accept()
+            client.setblocking(False)
+            yield client, address
+
+
+def _is_current(get_context: GetContext, context: ssl.SSLContext | None) -> bool:
+    return get_context() is context
+
+
+async def _connect(client: socket.socket, protocol: Protocol, context: ssl.SSLContext | None) -> None:
+    """Connect a client with its protocol, after the TLS handshake if there is a ``context``."""
+    CLIENT.set(protocol.host)
+    loop = asyncio.get_running_loop()
+    timeouts = (
+        {"ssl_handshake_timeout": protocol.header_seconds, "ssl_shutdown_timeout": protocol.write_seconds}
+        if context
+        else {}
+    )
+    try:
+        with contextlib.suppress(OSError):  # The handshake failed.
+            await loop.connect_accepted_socket(lambda: protocol, client, ssl=context, **timeouts)
+    finally:
+        if not protocol.transport:
+            protocol.connections.discard(protocol)

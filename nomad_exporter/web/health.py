@@ -59,7 +59,14 @@ def bridge(site: Site, request: Request, now: Instant) -> Response:
     state = entry.snapshot[HEALTH]
     problem = _health_problem(state, now, site.thresholds.max_health_age)
     if state.answer is None or problem:
-        return _unknown_health(roles or sorted(entry.snapshot.roles), problem, state, now)
+        check = Check(ok=False, message=f"exporter: {problem}")
+        return _with_age(
+            _health_response(
+                503, dict.fromkeys(map(str, roles or sorted(entry.snapshot.roles)), check) or {"agent": check}
+            ),
+            state,
+            now,
+        )
     answer = state.answer.stale if stale else state.answer.plain
     return _with_age(_known_health(answer, roles), state, now)
 
@@ -96,11 +103,6 @@ def _known_health(answer: HealthAnswer, roles: Sequence[Role]) -> Response:
         return _health_response(answer.status, answer.checks)
     checks = {role: answer.checks.get(role, Check(ok=False, message=f"{role} not enabled")) for role in roles}
     return _health_response(200 if all(check.ok for check in checks.values()) else 500, checks)
-
-
-def _unknown_health(roles: Sequence[Role], problem: str, state: SourceState[Health], now: Instant) -> Response:
-    check = Check(ok=False, message=f"exporter: {problem}")
-    return _with_age(_health_response(503, dict.fromkeys(map(str, roles), check) or {"agent": check}), state, now)
 
 
 def _health_response(status: int, checks: Mapping[Role, Check] | Mapping[str, Check]) -> Response:

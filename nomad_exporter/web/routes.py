@@ -12,8 +12,7 @@ from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response, text
 from nomad_exporter.server.lanes import Lane
 from nomad_exporter.web.health import bridge, quorum, verdict
-from nomad_exporter.web.reasons import reasons
-from nomad_exporter.web.runbooks import runbooks
+from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.scrape import scrape, scrape_key
 from nomad_exporter.web.site import Handler, Made, ReloadError, Route, Site, has_several, selects_several
 from nomad_exporter.web.status import status
@@ -191,10 +190,8 @@ def _route(request: Request, routes: Sequence[Route]) -> Route:
     parameters = request.query.count("&") + 1
     if parameters > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {parameters})")
-    if route.strict and (mistaken := _mistaken_selector(request)):
+    if route.strict and (
+        mistaken := next((name for name in request.query_params if name != "agent" and name.lower() in SELECTORS), None)
+    ):
         raise HTTPError(400, f"unknown parameter {mistaken!r}; select agents with ?agent=NAME")
     return route
-
-
-def _mistaken_selector(request: Request) -> str | None:
-    return next((name for name in request.query_params if name != "agent" and name.lower() in SELECTORS), None)

@@ -1,24 +1,26 @@
-"""The lines of the status page, as values: of clusters and of agents."""
+"""The rows of the status page, as values: of clusters, of agents, and of the values of a single agent."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure
+from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
+from nomad_exporter.polling.replication import stored_index
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
+from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.evidence import Loss
+from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.verdicts.verdict import format_list, poll_reason
-from nomad_exporter.web.names import cluster_name
-from nomad_exporter.web.news import cluster_news
+from nomad_exporter.verdicts.verdict import format_list, humanize, poll_reason
 from nomad_exporter.web.strips import Strip
-from nomad_exporter.web.times import Moment, age_text, moment
+from nomad_exporter.web.texts import Moment, age_text, cluster_name, moment, span_text, time_text
 
 _POLL_ERROR = VerdictReason.POLL_ERROR
 
@@ -189,3 +191,112 @@ def _last_failure(snapshot: Snapshot, now: Instant) -> FailedPoll | None:
         return None
     source, failure, ended = max(failed, key=lambda each: each[2].monotonic)
     return FailedPoll(source, str(failure.reason), failure.detail, moment(ended, now))
+
+
+# The news of a cluster in a short sentence: the headline of the page.
+
+
+NO_OTHER = ": no other server may stop"
+
+
+def cluster_news(name: str, cluster: ClusterState) -> str:
+    """Return what an operator must know first of the cluster with this ``name``; empty if it has no status."""
+    if cluster.status is None:
+        return ""
+    return f"{name} works" if cluster.tone is Tone.OK else name + _NEWS[cluster.status](cluster)
+
+
+def _quorum_lost(cluster: ClusterState) -> str:
+    losses = list(cluster.quorum.lost.values()) if cluster.quorum else []
+    if cluster.quorum is None or set(losses) != {Loss.UNRESPONSIVE}:
+        return " has no quorum: too few servers store entries"
+    voters = cluster.quorum.count.total
+    responding = voters - len(losses)
+    return f" has no quorum: {responding} of {voters} servers {'responds' if responding == 1 else 'respond'}"
+
+
+def _no_leader(cluster: ClusterState) -> str:
+    if cluster.quorum and cluster.quorum.hanging_leader:
+        return f" takes no writes: its leader {cluster.quorum.names[cluster.quorum.hanging_leader]} hangs"
+    return " has no leader"
+
+
+def _unknown(cluster: ClusterState) -> str:
+    # Some voters may be unknown although enough is known of the others.
+    is_certain = cluster_verdict(cluster).reason is VerdictReason.WOULD_LOSE_QUORUM
+    return NO_OTHER if is_certain else ": unknown whether a server may stop"
+
+
+def _degraded(cluster: ClusterState) -> str:
+    lost = sorted(cluster.quorum.names[voter] for voter in cluster.quorum.lost) if cluster.quorum else []
+    return f" works without {format_list(lost)}"
+
+
+_NEWS: Mapping[ClusterStatus, Callable[[ClusterState], str]] = {
+    ClusterStatus.CONFLICTING: lambda _: ": servers contradict each other",
+    ClusterStatus.QUORUM_LOST: _quorum_lost,
+    ClusterStatus.NO_LEADER: _no_leader,
+    ClusterStatus.UNKNOWN: _unknown,
+    ClusterStatus.NO_TOLERANCE: lambda _: NO_OTHER,
+    ClusterStatus.DEGRADED: _degraded,
+}
+
+
+# The values of a single agent, for its own page.
+
+
+def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Mapping[str, str]:
+    """Return the known values of an agent by label; ``leader`` is that of its region, if it is monitored."""
+    answer = snapshot[SELF].answer
+    facts = {
+        "Address": str(snapshot.agent.address),
+        "Cluster": cluster_name(snapshot.agent.cluster, snapshot.known_region),
+        "Version": answer.version if answer else "",
+        # Claims of the moment end with the first failed poll.
+        **(_claims(answer) if answer and not snapshot[SELF].failure else {}),
+        "Entries behind the leader": _entries_behind(snapshot, leader),
+        "Agent's certificate": _expiry(snapshot.certificates.peer, now),
+        "Exporter's certificate": _expiry(snapshot.certificates.own, now),
+        "Exporter's token": _expiry(snapshot.token.expires if snapshot.token else None, now),
+        "Newest answers": _answers(snapshot, now),
+    }
+    return {label: text for label, text in facts.items() if text}
+
+
+def _claims(answer: AgentSelf) -> Mapping[str, str]:
+    contact = answer.numbers.get("raft.last_contact")
+    heartbeat, ttl = answer.numbers.get("client.last_heartbeat"), answer.numbers.get("client.heartbeat_ttl")
+    lag = apply_lag(answer)
+    return {
+        "Last contact with the leader": "" if contact is None or answer.is_leader else f"{humanize(contact)} ago",
+        "Entries to apply": "" if lag is None else str(lag),
+        "Last heartbeat": ""
+        if heartbeat is None
+        else f"{humanize(heartbeat)} ago" + (f", TTL {humanize(ttl)}" if ttl else ""),
+    }
+
+
+def _entries_behind(snapshot: Snapshot, leader: Snapshot | None) -> str:
+    """Return how many entries a follower lacks of those that the leader had committed a second before."""
+    answer, reading = snapshot[SELF].answer, snapshot[SELF].last
+    if leader is None or answer is None or reading is None or reading.outcome is not answer or answer.is_leader:
+        return ""
+    committed, stored = leader.committed_before(reading.began, answer), stored_index(answer)
+    return "" if committed is None or stored is None else str(max(0, int(committed - stored)))
+
+
+def _expiry(at: float | None, now: Instant) -> str:
+    if at is None:
+        return ""
+    seconds = at - now.wall
+    return f"expires {time_text(at)}, in {span_text(seconds)}" if seconds > 0 else f"expired {time_text(at)}"
+
+
+def _answers(snapshot: Snapshot, now: Instant) -> str:
+    """Return each source with the age of its newest answer."""
+    ages = {
+        state.source.name: f"{age_text(now.since(state.answered))} ago" if state.answered else "never"
+        for state in snapshot.source_states
+        if state.last or state.source.role is None
+    }
+    return ", ".join(f"{source} {age}" for source, age in ages.items())

@@ -17,7 +17,7 @@ from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.verdict import Thresholds, list_known
 
-Agents = tuple[Entry[Rendered], ...]
+Entries = tuple[Entry[Rendered], ...]
 
 
 class ReloadError(Exception):
@@ -94,7 +94,7 @@ def selects_several(site: Site, request: Request) -> bool:
     return (len(names) if names else site.store.size) > 1
 
 
-def select_agents(site: Site, request: Request) -> Agents:
+def select_agents(site: Site, request: Request) -> Entries:
     """Return the agents that the request names, each once, or else all. Raises HTTPError for an unknown agent."""
     names = dict.fromkeys(request.query_params.get("agent", []))
     named = {name: site.store.get(name) for name in names}
@@ -122,7 +122,7 @@ def require_clusters(site: Site, names: Iterable[str]) -> None:
 
 
 def evaluate_agents(
-    site: Site, entries: Agents, now: Instant, questions: Collection[Question] = tuple(Question)
+    site: Site, entries: Entries, now: Instant, questions: Collection[Question] = tuple(Question)
 ) -> list[Evaluation]:
     """Return the verdicts about the agents of ``entries``, in their order; all monitored servers provide evidence."""
     fleet = (entry.snapshot for entry in site.store.entries())

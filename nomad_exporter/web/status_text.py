@@ -12,7 +12,7 @@ from nomad_exporter.verdicts.output import format_lines, to_plain_text
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.verdict import format_list
-from nomad_exporter.web.events import ChangeRow
+from nomad_exporter.web.episodes import ChangeRow
 from nomad_exporter.web.overview import Overview, Selection
 
 MAX_WIDTH = 120

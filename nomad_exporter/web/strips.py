@@ -13,7 +13,7 @@ from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.timeline import LEVELS, UNSEEN, Timeline, Tone
-from nomad_exporter.web.times import span_text
+from nomad_exporter.web.texts import span_text
 
 Texts = tuple[str, ...]
 """What the tones mean, the worst first."""

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from nomad_exporter.server.crowd import MAX_CONNECTIONS
+from nomad_exporter.server.protocol import MAX_CONNECTIONS
 from tests.support.exporter import Exporter, running
 from tests.support.framing import odd_request, request_outcome
 from tests.support.hostile_clients import CLIENTS

@@ -13,7 +13,7 @@ import pytest
 import requests
 import trustme
 
-from nomad_exporter.server.crowd import MAX_CONNECTIONS
+from nomad_exporter.server.protocol import MAX_CONNECTIONS
 from tests.support.exporter import Exporter, running
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials

@@ -20,7 +20,7 @@ MAX_CONNECTIONS = 30
 
 PROGRAM = """
 import asyncio, pathlib, sys
-from nomad_exporter.config.web_config import load
+from nomad_exporter.config.watch import load_web_config
 from nomad_exporter.server.listen import Listen, listen
 from nomad_exporter.server.protocol import Protocol
 from nomad_exporter.server.uvicorn import Listener, serve
@@ -50,7 +50,7 @@ listener = Listener(
     sockets=sockets,
     application=application,
     protocol=QuickProtocol,
-    get_context=lambda: load(pathlib.Path(sys.argv[3]) if sys.argv[3:] else None).context,
+    get_context=lambda: load_web_config(pathlib.Path(sys.argv[3]) if sys.argv[3:] else None).context,
 )
 serve(
     [listener],

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from nomad_exporter import credential_files, line_limits, logs, open_files
+from nomad_exporter import change_log, credential_files, logs, open_files
 from nomad_exporter.config import load, yaml
 from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import credentials, durations, exchange, sockets, stats
 from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.nomad.sources.source import TEXT_LIMIT
 from nomad_exporter.polling import snapshot, timetable
-from nomad_exporter.server import crowd, protocol
+from nomad_exporter.server import protocol
 from nomad_exporter.web import routes
 
 
@@ -71,7 +71,7 @@ LIMITS = (
     Limit("regions of one agent in an hour", str(snapshot.REGIONS_PER_HOUR), "the last one stays in use"),
     Limit(
         "log lines about one agent and kind of change in a minute",
-        str(line_limits.MAX_LINES),
+        str(change_log.MAX_LINES),
         "one line with the number of the others",
     ),
     Limit("target and headers of a request", format_size(protocol.MAX_HEAD_BYTES), "431, and the connection is closed"),
@@ -94,12 +94,12 @@ LIMITS = (
     ),
     Limit(
         "connections of all clients",
-        str(crowd.MAX_CONNECTIONS),
+        str(protocol.MAX_CONNECTIONS),
         "the oldest idle connection of the client with the most connections is closed",
     ),
     Limit(
         "connections of one client",
-        str(round(crowd.MAX_CONNECTIONS * crowd.MAX_SHARE)),
+        str(round(protocol.MAX_CONNECTIONS * protocol.MAX_SHARE)),
         "the oldest idle connection of this client is closed",
     ),
     Limit(

@@ -7,10 +7,10 @@ import re
 
 from markdown_it import MarkdownIt
 
-from nomad_exporter.web.reasons import SECTIONS
+from nomad_exporter.web.manual import SECTIONS
 
 LINKS = {
-    **{f"troubleshooting.md#{entry.reason}": f"reasons#{entry.reason}" for each in SECTIONS.values() for entry in each},
+    **{f"troubleshooting.md#{reason}": f"reasons#{reason}" for each in SECTIONS.values() for reason in each},
     "troubleshooting.md#poll-failures": "reasons",
     "troubleshooting.md#verdict-reasons": "reasons",
 }

@@ -19,7 +19,7 @@ from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.web.overview import MAX_ROWS, Overview, Selection, build_overview
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, FailedPoll
 from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
-from nomad_exporter.web.times import Moment
+from nomad_exporter.web.texts import Moment
 from tests.support.pages import NOW, agent, failed, fleet, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]

@@ -21,7 +21,7 @@ from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
-from nomad_exporter.web.events import MAX_CHANGES
+from nomad_exporter.web.episodes import MAX_CHANGES
 from tests.support.pages import NOW, agent, failed, fleet, get, handle, health, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]

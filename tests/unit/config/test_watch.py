@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import trustme
 
-from nomad_exporter.config.web_config import CurrentWebConfig
+from nomad_exporter.config.watch import CurrentWebConfig
 from tests.support.web_files import HASH, SERVER, write_credentials
 
 

@@ -10,8 +10,8 @@ from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.polling.transitions import EVENTS, LineKind
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
-from nomad_exporter.web.events import build_events
-from nomad_exporter.web.names import Names
+from nomad_exporter.web.episodes import build_episodes
+from nomad_exporter.web.texts import Names
 from tests.support.pages import NOW, agent, fleet, recorded
 
 KINDS: Mapping[str, LineKind] = dict([*EVENTS.items(), *VERDICT_EVENTS.values()])
@@ -45,7 +45,7 @@ def server(number: int) -> Member:
 
 
 def texts(*lines: DatedLine) -> list[str]:
-    return [f"{', '.join(event.subjects)} {event.text}" for event in build_events(lines, names())]
+    return [f"{', '.join(event.subjects)} {event.text}" for event in build_episodes(lines, names())]
 
 
 OUTAGE = (

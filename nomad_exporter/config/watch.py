@@ -1,4 +1,4 @@
-"""The web configuration in use: it is read again when one of its files has changed."""
+"""Files that are read again while the exporter runs: when one has changed, and what it must not lose."""
 
 from __future__ import annotations
 
@@ -9,9 +9,26 @@ from pathlib import Path
 
 from nomad_exporter import logs
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.losses import refuse_loss
 from nomad_exporter.credential_files import Fingerprint, fingerprint
 from nomad_exporter.server.guard import WebConfig
+
+LASTING = ("agents", "tls_server_config", "client_ca", "client_auth_type", "client_allowed_sans", "basic_auth_users")
+"""Keys that only a restart can remove: without them, the exporter would monitor this machine, or serve everyone."""
+
+Keys = frozenset[str]
+"""The keys that a file sets to a value."""
+
+
+def refuse_loss(file: Path | None, before: Keys, after: Keys) -> None:
+    """Raise DocumentError if ``file`` no longer sets one of the ``LASTING`` keys, or anything at all."""
+    # Content that was lost by accident looks like a decision.
+    lost = [key for key in LASTING if key in before - after] if after else sorted(before)
+    if lost:
+        raise DocumentError(f"{file} no longer sets {', '.join(lost)}; restart the exporter if that is intended")
+
+
+# The web configuration.
+
 
 CHECK_SECONDS = 1.0
 """How often the files are compared with those that were read."""
@@ -19,7 +36,7 @@ CHECK_SECONDS = 1.0
 _log = logs.get_logger(__name__)
 
 
-def load(file: Path | None) -> WebConfig:
+def load_web_config(file: Path | None) -> WebConfig:
     """Return the web configuration in a file. Raises ConfigError or DocumentError."""
     if file is None:
         return WebConfig()
@@ -38,7 +55,6 @@ class CurrentWebConfig:
     def __init__(self, file: Path | None, on_reload: Callable[[bool], object] = lambda _: None) -> None:
         self._file, self._on_reload = file, on_reload
         self.value = WebConfig()
-        self._fingerprint: Fingerprint = ()
         self._newest: Fingerprint = ()
         self._error = ""
         self._read()
@@ -52,7 +68,7 @@ class CurrentWebConfig:
         """Read the files again if one has changed, or if the last change was not valid."""
         before, self._newest = self._newest, fingerprint(self.value.files)
         # A file that changes may be incomplete.
-        if self._newest != before or (self._newest == self._fingerprint and not self._error):
+        if self._newest != before or (self._newest == self.value.fingerprint and not self._error):
             return
         try:
             self._read()
@@ -64,12 +80,9 @@ class CurrentWebConfig:
             self._on_reload(True)
 
     def _read(self) -> None:
-        # The state of the files is older than their content in use, so that a change meanwhile is noticed.
-        state = fingerprint(load(self._file).files)
-        value = load(self._file)
+        value = load_web_config(self._file)
         refuse_loss(self._file, self.value.keys, value.keys)
-        self.value = value
-        self._fingerprint = self._newest = state
+        self.value, self._newest = value, value.fingerprint
 
     def _report(self, error: str) -> None:
         """Log an error, unless it is the same as before."""

@@ -1,4 +1,4 @@
-"""The recent changes as events: several lines of the log that one event has caused become one."""
+"""The recent changes as episodes: the lines of the log that have one cause become one episode."""
 
 from __future__ import annotations
 
@@ -7,26 +7,25 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.polling.transitions import Event as Kind
+from nomad_exporter.polling.transitions import Event
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, DatedLine, Line
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import format_list
-from nomad_exporter.web.names import Names, cluster_name
-from nomad_exporter.web.times import Moment, moment, span_text
+from nomad_exporter.web.texts import Moment, Names, cluster_name, moment, span_text
 
 MAX_CHANGES = 12
-"""How many of the newest events are listed."""
+"""How many of the newest episodes are listed."""
 
 RESTART_SECONDS = 60.0
 """How long after an agent's return a restart is still the cause: ``self``, which shows it, is polled less often."""
 
 MERGE_SECONDS = 5.0
-"""The time within which equal events of several agents become one."""
+"""The time within which equal episodes of several agents become one."""
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
+class Episode:
     """What happened: ``text`` follows the names of the ``subjects``, as in "s1 restarted, away for 36s"."""
 
     at: Instant
@@ -37,7 +36,7 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class ChangeRow:
-    """The line of an event on the page."""
+    """The line of an episode on the page."""
 
     ended: Moment
     subject: str
@@ -46,34 +45,34 @@ class ChangeRow:
 
 
 def recent_changes(lines: Iterable[DatedLine], agents: Collection[str], names: Names, now: Instant) -> list[ChangeRow]:
-    """Return the newest events, the newest first; with ``agents``, only events of these."""
-    events = build_events([(at, line) for at, line in lines if not agents or line.agent in agents], names)
+    """Return the newest episodes, the newest first; with ``agents``, only episodes of these."""
+    episodes = build_episodes([(at, line) for at, line in lines if not agents or line.agent in agents], names)
     return [
-        ChangeRow(moment(event.at, now), format_list(event.subjects), event.text, event.details)
-        for event in reversed(events[-MAX_CHANGES:])
+        ChangeRow(moment(episode.at, now), format_list(episode.subjects), episode.text, episode.details)
+        for episode in reversed(episodes[-MAX_CHANGES:])
     ]
 
 
-def build_events(lines: Iterable[DatedLine], names: Names) -> list[Event]:
-    """Return the events behind the lines of the log, both with the oldest first."""
+def build_episodes(lines: Iterable[DatedLine], names: Names) -> list[Episode]:
+    """Return the episodes behind the lines of the log, both with the oldest first."""
     story = _Story(names)
     for at, line in lines:
         story.add(at, line)
-    return _merge(event for event in story.events if event)
+    return _merge(episode for episode in story.episodes if episode)
 
 
-def _merge(events: Iterable[Event]) -> list[Event]:
-    """Merge equal events of several agents within ``MERGE_SECONDS``."""
-    merged: list[Event] = []
+def _merge(episodes: Iterable[Episode]) -> list[Episode]:
+    """Merge equal episodes of several agents within ``MERGE_SECONDS``."""
+    merged: list[Episode] = []
     places: dict[tuple[str, str], int] = {}
-    for event in events:
-        place = places.get((event.text, event.details))
-        if place is not None and event.at.since(merged[place].at) < MERGE_SECONDS:
-            subjects = sorted({*merged[place].subjects, *event.subjects})
+    for episode in episodes:
+        place = places.get((episode.text, episode.details))
+        if place is not None and episode.at.since(merged[place].at) < MERGE_SECONDS:
+            subjects = sorted({*merged[place].subjects, *episode.subjects})
             merged[place] = replace(merged[place], subjects=tuple(subjects))
         else:
-            places[event.text, event.details] = len(merged)
-            merged.append(event)
+            places[episode.text, episode.details] = len(merged)
+            merged.append(episode)
     return merged
 
 
@@ -87,10 +86,10 @@ _POLL_REASONS = frozenset({VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR}
 
 
 class _Story:
-    """The events so far. An event that goes on is found by its topic; its end removes it and adds another event."""
+    """The episodes so far. One that goes on is found by its topic; its end removes it and adds another episode."""
 
     def __init__(self, names: Names) -> None:
-        self.events: list[Event | None] = []
+        self.episodes: list[Episode | None] = []
         self._names = names
         self._topics: dict[Hashable, int] = {}
         self._reported: dict[Hashable, str] = {}
@@ -103,23 +102,23 @@ class _Story:
         rule = _RULES.get(kind) if line.agent or kind == CLUSTER_EVENT else None
         (rule or _Story._add_line)(self, at, line)
 
-    def _begin(self, topic: Hashable, event: Event) -> None:
-        self._topics[topic] = len(self.events)
-        self.events.append(event)
+    def _begin(self, topic: Hashable, episode: Episode) -> None:
+        self._topics[topic] = len(self.episodes)
+        self.episodes.append(episode)
 
-    def _find(self, topic: Hashable) -> Event | None:
-        return self.events[self._topics[topic]] if topic in self._topics else None
+    def _find(self, topic: Hashable) -> Episode | None:
+        return self.episodes[self._topics[topic]] if topic in self._topics else None
 
     def _change(self, topic: Hashable, text: str, details: str) -> None:
         index = self._topics[topic]
-        event = self.events[index]
-        self.events[index] = replace(event, text=text, details=details) if event else None
+        episode = self.episodes[index]
+        self.episodes[index] = replace(episode, text=text, details=details) if episode else None
 
-    def _end(self, topic: Hashable) -> Event | None:
-        event = self._find(topic)
-        if event:
-            self.events[self._topics.pop(topic)] = None
-        return event
+    def _end(self, topic: Hashable) -> Episode | None:
+        episode = self._find(topic)
+        if episode:
+            self.episodes[self._topics.pop(topic)] = None
+        return episode
 
     def _is_news(self, topic: Hashable, report: str) -> bool:
         """Return whether no other server has reported the same before."""
@@ -129,16 +128,16 @@ class _Story:
     # Rules.
 
     def _add_line(self, at: Instant, line: Line) -> None:
-        is_first = line.fields.get("event") == Kind.AGENT_UP
+        is_first = line.fields.get("event") == Event.AGENT_UP
         text = "first answered" if is_first else line.kind.message.removeprefix("agent ")
         if line.agent:
-            self.events.append(Event(at, (line.agent,), text, _details(line)))
+            self.episodes.append(Episode(at, (line.agent,), text, _details(line)))
         else:
             subject = f"{line.fields.get('agents', 'several')} agents"
-            self.events.append(Event(at, (subject,), text, line.fields.get("names", "").replace(",", ", ")))
+            self.episodes.append(Episode(at, (subject,), text, line.fields.get("names", "").replace(",", ", ")))
 
     def _omit(self, at: Instant, line: Line) -> None:
-        """Add nothing: another line is about the same event."""
+        """Add nothing: another line is about the same episode."""
 
     def _start_failing(self, at: Instant, line: Line) -> None:
         fields, topic = line.all_fields, ("polls", line.agent)
@@ -146,7 +145,7 @@ class _Story:
         text = NO_RESPONSE if is_silent else f"failed a poll of {fields.get('source', 'health')}"
         details = fields.get("detail") or fields.get("message", "")
         if before is None:
-            self._begin(topic, Event(at, (line.agent,), text, details))
+            self._begin(topic, Episode(at, (line.agent,), text, details))
         elif is_silent and before.text != NO_RESPONSE:
             self._change(topic, text, details)
 
@@ -154,8 +153,8 @@ class _Story:
         before = self._end(("polls", line.agent))
         if before:
             text = f"{RESPONDS}, away for" if before.text == NO_RESPONSE else "answers all polls again after"
-            event = Event(at, (line.agent,), f"{text} {span_text(at.since(before.at))}", before.details)
-            self._begin(("return", line.agent), event)
+            episode = Episode(at, (line.agent,), f"{text} {span_text(at.since(before.at))}", before.details)
+            self._begin(("return", line.agent), episode)
 
     def _restart(self, at: Instant, line: Line) -> None:
         self._respond(at, line)
@@ -164,7 +163,7 @@ class _Story:
         if back and back.text.startswith(RESPONDS) and at.since(back.at) < RESTART_SECONDS:
             self._change(topic, back.text.replace(RESPONDS, RESTARTED), back.details)
         else:
-            self.events.append(Event(at, (line.agent,), RESTARTED))
+            self.episodes.append(Episode(at, (line.agent,), RESTARTED))
 
     def _become_unready(self, at: Instant, line: Line) -> None:
         fields, topic = line.all_fields, ("ready", line.agent)
@@ -173,26 +172,26 @@ class _Story:
         elif self._find(topic):
             self._change(topic, "not ready", fields.get("message", ""))
         else:
-            self._begin(topic, Event(at, (line.agent,), "not ready", fields.get("message", "")))
+            self._begin(topic, Episode(at, (line.agent,), "not ready", fields.get("message", "")))
 
     def _become_ready(self, at: Instant, line: Line) -> None:
         before = self._end(("ready", line.agent))
         if before:
             text = f"ready again after {span_text(at.since(before.at))}"
-            self.events.append(Event(at, (line.agent,), text, before.details))
+            self.episodes.append(Episode(at, (line.agent,), text, before.details))
 
     def _change_leader(self, at: Instant, line: Line) -> None:
         old, new = (self._names.find_server(line.agent, line.fields.get(name, "")) for name in ("from", "to"))
         cluster = self._names.cluster_of(line.agent) or line.agent
         if self._is_news(("leader", cluster), new):
-            self.events.append(Event(at, (cluster,), f"leader changed from {old} to {new}"))
+            self.episodes.append(Episode(at, (cluster,), f"leader changed from {old} to {new}"))
 
     def _change_member(self, at: Instant, line: Line) -> None:
         member, status = line.fields.get("member", ""), line.kind.message.removeprefix("member ")
         cluster = self._names.cluster_of(line.agent)
         # Of a monitored server, its own polls are better evidence.
         if not self._names.find_agent(line.agent, member) and self._is_news((cluster, member), status):
-            self.events.append(Event(at, (member,), f"{status} in gossip"))
+            self.episodes.append(Episode(at, (member,), f"{status} in gossip"))
 
     def _change_cluster(self, at: Instant, line: Line) -> None:
         fields = line.all_fields
@@ -201,7 +200,7 @@ class _Story:
         before, old = self._find(topic), self._reported.get(topic, "")
         self._reported[topic] = state
         after = f" after {span_text(at.since(before.at))}" if before and _is_better(state, old) else ""
-        self._begin(topic, Event(at, (cluster,), f"{line.kind.message}{after}", _voters(fields)))
+        self._begin(topic, Episode(at, (cluster,), f"{line.kind.message}{after}", _voters(fields)))
 
 
 def _is_better(new: str, old: str) -> bool:
@@ -213,21 +212,21 @@ def _is_better(new: str, old: str) -> bool:
 _Rule = Callable[[_Story, Instant, Line], None]
 
 _RULES: Mapping[str, _Rule] = {
-    Kind.POLL_FAILED: _Story._start_failing,
+    Event.POLL_FAILED: _Story._start_failing,
     "not_live": _Story._start_failing,
-    Kind.AGENT_RECOVERED: _Story._respond,
+    Event.AGENT_RECOVERED: _Story._respond,
     "live": _Story._respond,
-    Kind.RESTARTED: _Story._restart,
+    Event.RESTARTED: _Story._restart,
     "not_ready": _Story._become_unready,
     "ready": _Story._become_ready,
-    Kind.LEADER_CHANGED: _Story._change_leader,
+    Event.LEADER_CHANGED: _Story._change_leader,
     CLUSTER_EVENT: _Story._change_cluster,
-    **dict.fromkeys((kind for kind in Kind if kind.startswith("member_")), _Story._change_member),
+    **dict.fromkeys((kind for kind in Event if kind.startswith("member_")), _Story._change_member),
     # The verdict or the state of the cluster that follows says the same.
-    **dict.fromkeys((Kind.POLL_RECOVERED, Kind.HEALTHY, Kind.UNHEALTHY, Kind.RAFT_STATE, Kind.TERM), _Story._omit),
-    **dict.fromkeys((Kind.LEADER_FOUND, Kind.LEADER_LOST, Kind.LEADER_BACK), _Story._omit),
+    **dict.fromkeys((Event.POLL_RECOVERED, Event.HEALTHY, Event.UNHEALTHY, Event.RAFT_STATE, Event.TERM), _Story._omit),
+    **dict.fromkeys((Event.LEADER_FOUND, Event.LEADER_LOST, Event.LEADER_BACK), _Story._omit),
 }
-"""How the lines with each ``event`` are joined; any other line is an event of its own."""
+"""How the lines with each ``event`` are joined; any other line is an episode of its own."""
 
 _NO_DETAILS = frozenset({"event", "remedy", "state", "agent"})
 """Fields of a log line that the page shows elsewhere."""

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.line_limits import (
+from nomad_exporter.change_log import (
     MAX_EQUAL_LINES,
     MAX_GROUPS,
     MAX_LINES,

@@ -1,4 +1,4 @@
-"""The runbooks: what to do about each alert. ``make docs`` writes their text and HTML from docs/runbooks.md."""
+"""The pages that say what to do: about each reason, and about each alert."""
 
 from __future__ import annotations
 
@@ -7,11 +7,38 @@ from collections.abc import Mapping
 from difflib import get_close_matches
 from functools import cache
 from importlib.resources import files
+from typing import Any
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.failures import FAILURE_REASONS, Remedy
 from nomad_exporter.server.http import HTTPError, Request, Response, text
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import render_html
+
+SECTIONS: Mapping[str, Mapping[Any, ReasonRow | Remedy]] = {
+    "Reasons of verdicts": VERDICT_REASONS,
+    "Reasons of failed polls": FAILURE_REASONS,
+}
+"""All reasons, as in docs/troubleshooting.md."""
+
+
+def reasons(_: Site, request: Request, __: Instant) -> Response:
+    """Return all reasons: HTML for browsers, text for other clients."""
+    return _reasons_page("text/html" in request.headers.get("accept", "")).with_header("Vary", "Accept")
+
+
+@cache
+def _reasons_page(is_html: bool) -> Response:
+    if is_html:
+        return render_html("reasons.html", sections=SECTIONS)
+    lines = []
+    for title, rows in SECTIONS.items():
+        lines += [f"{title}:", *(f"  {reason}: {row.meaning} Remedy: {row.remedy}" for reason, row in rows.items()), ""]
+    return Response(200, "\n".join(lines).encode())
+
+
+# Runbooks. ``make docs`` writes their text and HTML from docs/runbooks.md.
 
 
 def runbooks(_: Site, request: Request, __: Instant) -> Response:
