@@ -5,20 +5,21 @@ from __future__ import annotations
 import gc
 import logging
 import math
+import operator
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import Future
 from dataclasses import fields
 from functools import partial
 from typing import Any
 
 from nomad_exporter import __version__, clock, logs
-from nomad_exporter.change_log import ChangeLog
+from nomad_exporter.change_log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
+from nomad_exporter.chores import Chore
 from nomad_exporter.clock import Instant
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.config.watch import CurrentWebConfig, refuse_loss
+from nomad_exporter.config.watch import WATCH_SECONDS, WEB_WATCH_SECONDS, CurrentWebConfig, FileWatch, refuse_loss
 from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -35,10 +36,9 @@ from nomad_exporter.polling.schedule import Schedule
 from nomad_exporter.polling.store import Store
 from nomad_exporter.polling.timetable import PollJob, Timetable
 from nomad_exporter.polling.workers import Workers
-from nomad_exporter.reloads import Reloads
 from nomad_exporter.server.guard import WebConfig
-from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, notifier, reloading
-from nomad_exporter.server.uvicorn import Listener, serve
+from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, alive_interval, notifier, reloading
+from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
 from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.verdicts.verdict import shorten
 from nomad_exporter.web.site import ReloadError, Site
@@ -46,16 +46,22 @@ from nomad_exporter.web.site import ReloadError, Site
 STOP_SECONDS = 0.5
 """How long to wait for running polls to end, after their connections were closed."""
 
+READY_SECONDS = 1.0
+"""The time between two attempts to report to systemd that a start or a reload has ended."""
+
 COLLECTIONS_PER_FULL_ONE = 1000
 """How many garbage collections of newer objects there are for each one of all objects; by default, Python has ten."""
 
 LoadConfig = Callable[[], Config]
 """Loads the configuration again. Raises ConfigError or DocumentError."""
 
+_VERDICTS, _SYSTEMD = "check of verdicts", "message to systemd"
+"""The names of the chores that can be hastened."""
+
 _log = logs.get_logger(__name__)
 
 
-def run(config: Config, load_config: LoadConfig) -> int:
+def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
     # A full collection stops all threads, for 0.4 s with 5,000 agents. It finds next to nothing: polls leave no cycles.
     gc.set_threshold(*gc.get_threshold()[:2], COLLECTIONS_PER_FULL_ONE)
@@ -74,16 +80,27 @@ def run(config: Config, load_config: LoadConfig) -> int:
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
     _log_start(config, web.value, listeners, files.limit)
-    web.start()
-    serve(
-        listeners,
-        on_start=exporter.start,
-        every_second=exporter.tick,
-        on_hangup=exporter.request_reload,
-    )
+
+    def reload_if_changed() -> None:
+        if watch and watch.has_changed():
+            exporter.request_reload()
+
+    def start(call_soon: CallSoon) -> None:
+        if watch:
+            exporter.add_chore("watch of the configuration", WATCH_SECONDS, reload_if_changed)
+        if config.server.web_config_file:
+            exporter.add_chore("watch of the web configuration", WEB_WATCH_SECONDS, web.refresh)
+        if seconds := alive_interval(os.environ):
+            # Through the event loop, so that a sign of life also proves that responses go on.
+            exporter.add_chore(_SYSTEMD, seconds, exporter.report_to_systemd, through=call_soon)
+        exporter.start()
+
+    serve(listeners, on_start=start, on_hangup=exporter.request_reload)
     _log.info("stopping")
     if not exporter.stop():
-        _force_exit()
+        # A poll still runs, and cannot be interrupted.
+        logging.shutdown()
+        os._exit(0)
     return 0
 
 
@@ -108,14 +125,16 @@ class Exporter:
         self.self_metrics = SelfMetrics(dropped_lines, has_process=not config.server.disable_exporter_metrics)
         self.record_reload("configuration", True)
         self._store = Store(config.agents, render_agent)
-        self._change_log = ChangeLog(clock.now, self._update)
+        self._change_log = ChangeLog(
+            clock.now, self._update, on_news=lambda: self._schedule.hasten_chore(_VERDICTS, MOMENT_SECONDS)
+        )
         self._tokens = Tokens(clock.now)
         self._workers = Workers("poll")
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
         self._transports = {agent.name: self._transport(agent) for agent in config.agents}
         self._poller = self._build_poller(config)
-        self._schedule = Schedule(
+        self._schedule: Schedule = Schedule(
             jobs=self._jobs(config),
             clock=clock.now,
             timetable=Timetable(),
@@ -124,27 +143,33 @@ class Exporter:
             on_skip=self.self_metrics.count_skipped_polls,
             on_clock_step=self.self_metrics.count_clock_step,
         )
-        self._reloads = Reloads(self.reload)
+        self.request_reload = Chore("reload", self.reload, ReloadError).request
         self.site = self._site(config)
 
     def start(self) -> None:
         """Start polling."""
         self._store.record_activity(clock.now())
+        self.add_chore(_VERDICTS, CHECK_SECONDS, self._change_log.check)
         self._schedule.start()
-        self._change_log.start()
+        self._schedule.hasten_chore(_SYSTEMD, READY_SECONDS)
 
-    def tick(self) -> None:
-        """Re-align the schedule after a step of the wall clock, and report to systemd; call once per second."""
-        self._schedule.resync()
+    def add_chore(self, name: str, seconds: float, work: Callable[[], None], through: CallSoon = operator.call) -> None:
+        """Run ``work`` every ``seconds`` in a thread of its own; each request for it passes ``through`` a function."""
+        chore = Chore(name, work)
+        self._schedule.add_chore(name, seconds, lambda: through(chore.request))
+
+    def report_to_systemd(self) -> None:
+        """Report that the exporter is ready, unless systemd knows it, and that it polls."""
         if not self._is_ready:
             self._report_ready()
-        # The event loop of the server calls this, so that the message proves that both polls and responses go on.
         if self.site.is_polling(clock.now()):
             self._notify(ALIVE)
 
     def _report_ready(self) -> None:
-        """Report to systemd that the start or a reload has ended; ``tick`` repeats it until that succeeds."""
+        """Report to systemd that the start or a reload has ended, or else try again soon."""
         self._is_ready = not self._store.pending and self._notify(READY)
+        if not self._is_ready:
+            self._schedule.hasten_chore(_SYSTEMD, READY_SECONDS)
 
     def stop(self) -> bool:
         """Stop polling and close all connections; return whether all running polls ended."""
@@ -154,12 +179,8 @@ class Exporter:
         for transport in self._transports.values():
             transport.close()
         ended = self._schedule.join(STOP_SECONDS)
-        self._change_log.stop()
+        self._change_log.flush()
         return ended
-
-    def request_reload(self) -> None:
-        """Reload in another thread, and only log a failure."""
-        self._reloads.request().add_done_callback(_log_bug)
 
     def reload(self) -> None:
         """Load the configuration again and apply it. If it is wrong, log that, change nothing and raise ReloadError.
@@ -255,7 +276,7 @@ class Exporter:
         return next_state(known, fleet, self._store.polled_clusters, now, self.site.thresholds)
 
     def _site(self, config: Config) -> Site:
-        reload = self._reloads.request if config.enable_lifecycle else None
+        reload = self.request_reload if config.enable_lifecycle else None
         return Site(
             self._store,
             self.self_metrics,
@@ -278,13 +299,6 @@ def _intervals(source: Source[Any], poll: PollConfig) -> Mapping[PollGroup, floa
         return {PollGroup.ALL: poll.health_interval}
     # An agent has a job for each group, as its role is only known from its answers, and can change.
     return {PollGroup.OTHERS: poll.health_interval, PollGroup.CLIENTS: poll.client_health_interval}
-
-
-def _log_bug(reload: Future[None]) -> None:
-    """Log an exception that ended a reload, other than the failures that the reload has logged itself."""
-    error = reload.exception()
-    if error and not isinstance(error, ReloadError):
-        _log.error("reload failed", error=type(error).__name__)
 
 
 def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], file_limit: int) -> None:
@@ -328,9 +342,3 @@ def _fixed_settings(config: Config) -> Mapping[str, object]:
     """Return the settings that only a restart can change, by field of ``Settings``."""
     server = {field.name: getattr(config.server, field.name) for field in fields(config.server)}
     return {**server, "log_level": config.log_level, "log_format": config.log_format}
-
-
-def _force_exit() -> None:
-    """End the process with exit code 0 although a poll still runs: name resolution cannot be interrupted."""
-    logging.shutdown()
-    os._exit(0)

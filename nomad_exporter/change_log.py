@@ -14,11 +14,9 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.polling.transitions import EVENTS, Change, Event, LineKind
 from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes, name_agents
 
-CHECK_SECONDS = 1.0
-"""How often verdicts are evaluated for the log."""
+CHECK_SECONDS = 5.0
+"""How often verdicts are evaluated for the log while no reading has news."""
 
-STOP_SECONDS = 0.2
-"""How long to wait for the end of the thread, which may be blocked by the log."""
 
 MAX_RECENT = 200
 """How many of the newest lines are kept for the status page."""
@@ -29,31 +27,31 @@ _log = logs.get_logger(__name__)
 class ChangeLog:
     """Writes one log line for each change, or one for many equal lines. Safe for threads.
 
-    ``update`` returns what is known of all agents and clusters at an instant, given what was known before.
+    ``update`` returns what is known of all agents and clusters at an instant, given what was known before. ``on_news``
+    asks for a ``check`` within ``MOMENT_SECONDS``.
     """
 
-    def __init__(self, clock: Clock, update: Callable[[FleetState, Instant], FleetState]) -> None:
+    def __init__(
+        self,
+        clock: Clock,
+        update: Callable[[FleetState, Instant], FleetState],
+        on_news: Callable[[], None] = lambda: None,
+    ) -> None:
         self._clock, self._update = clock, update
         self._lock, self._limits, self._groups = threading.Lock(), LineLimits(), LineGroups()
         self._known = FleetState()
         self._recent: deque[DatedLine] = deque(maxlen=MAX_RECENT)
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="change-log", daemon=True)
+        self._on_news, self._has_news = on_news, False
 
-    def start(self) -> None:
-        """Check the verdicts once a second from now on."""
-        self._thread.start()
-
-    def stop(self) -> None:
-        """Stop the checks, and write the lines that wait."""
-        self._stopping.set()
-        self._thread.join(STOP_SECONDS)
+    def flush(self) -> None:
+        """Write the lines that wait."""
         self._write_ended(Instant(self._clock().wall, float("inf")))
 
     def log_changes(self, agent: Agent, changed: Sequence[Change]) -> None:
-        """Log the changes that one reading of ``agent`` caused."""
-        if changed:  # As of few readings.
-            self._add(Line(EVENTS[each.event], {"event": each.event, **each.fields}, agent.name) for each in changed)
+        """Log the changes that one reading of ``agent`` caused. Even without any, a verdict may have changed."""
+        if changed:
+            self._add([Line(EVENTS[each.event], {"event": each.event, **each.fields}, agent.name) for each in changed])
+        self._report_news()
 
     def recent(self) -> list[DatedLine]:
         """Return the newest lines, the oldest first."""
@@ -66,23 +64,16 @@ class ChangeLog:
 
     def check(self) -> None:
         """Log the verdicts that changed since the previous call, and the lines that have waited for long enough."""
-        now = self._clock()
+        now, self._has_news = self._clock(), False
         try:
             before, self._known = self._known, self._update(self._known, now)
-            self._add(changes(before, self._known))
+            self._add([*changes(before, self._known)])
         finally:
             self._write_ended(now)
 
-    def _run(self) -> None:
-        while not self._stopping.wait(CHECK_SECONDS):
-            try:
-                self.check()
-            except Exception as error:  # noqa: BLE001  # An exception would end the thread for good.
-                _log.error("check of verdicts failed", error=type(error).__name__)
-
     # The lock is held only to decide, never to write: a log that blocks must not block the decisions of other threads.
 
-    def _add(self, lines: Iterable[Line]) -> None:
+    def _add(self, lines: Sequence[Line]) -> None:
         now = self._clock()
         with self._lock:
             written = [
@@ -97,7 +88,15 @@ class ChangeLog:
         with self._lock:
             ended = [*self._groups.end(now.monotonic), *self._limits.end(now.monotonic)]
             self._recent.extend((now, line) for line in ended)
+            has_groups = bool(self._groups)
         _write(ended)
+        if has_groups:
+            self._report_news()
+
+    def _report_news(self) -> None:
+        if not self._has_news:
+            self._has_news = True
+            self._on_news()
 
 
 def _write(lines: Iterable[Line]) -> None:
@@ -188,6 +187,9 @@ class LineGroups:
 
     def __init__(self) -> None:
         self._groups: dict[_Key, _Group] = {}
+
+    def __len__(self) -> int:
+        return len(self._groups)
 
     def add(self, line: Line, now: float) -> bool:
         """Add a line and return whether it is to be written at once; otherwise it waits for the end of the moment."""

@@ -38,7 +38,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.verdict import format_list
 
 if TYPE_CHECKING:
-    from nomad_exporter.reloads import FileWatch
+    from nomad_exporter.config.watch import FileWatch
 
 USAGE_ERROR = 2
 INTERNAL_ERROR = 70
@@ -174,7 +174,9 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
             return _check_config(config, file)
         # The entries of thousands of agents would take memory for as long as the exporter runs.
         file = replace(file, agents=None)
-        return _run_exporter(config, load, watch)
+        from nomad_exporter.app import run
+
+        return run(config, load, watch)
     except ConfigError as error:
         raise locate(error, raw, file) from None
 
@@ -194,17 +196,9 @@ def _check_config(config: Config, file: File) -> int:
 def _watch(file: Path | None) -> FileWatch:
     if file is None:
         raise click.UsageError("--config.auto-reload requires --config.file")
-    from nomad_exporter.reloads import FileWatch
+    from nomad_exporter.config.watch import FileWatch
 
     return FileWatch(file)
-
-
-def _run_exporter(config: Config, load: Callable[[], Config], watch: FileWatch | None) -> int:
-    from nomad_exporter.app import run
-
-    if watch:
-        watch.start(lambda: os.kill(os.getpid(), signal.SIGHUP))
-    return run(config, load)
 
 
 def _node_name(agent: Agent) -> str:

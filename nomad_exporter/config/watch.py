@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -30,7 +28,7 @@ def refuse_loss(file: Path | None, before: Keys, after: Keys) -> None:
 # The web configuration.
 
 
-CHECK_SECONDS = 1.0
+WEB_WATCH_SECONDS = 1.0
 """How often the files are compared with those that were read."""
 
 _log = logs.get_logger(__name__)
@@ -59,11 +57,6 @@ class CurrentWebConfig:
         self._error = ""
         self._read()
 
-    def start(self) -> None:
-        """Compare the files from now on, in a thread of their own: a file on a dead mount can block it indefinitely."""
-        if self._file:
-            threading.Thread(target=self._watch, name="web-config", daemon=True).start()
-
     def refresh(self) -> None:
         """Read the files again if one has changed, or if the last change was not valid."""
         before, self._newest = self._newest, fingerprint(self.value.files)
@@ -91,7 +84,39 @@ class CurrentWebConfig:
             self._on_reload(False)
         self._error = error
 
-    def _watch(self) -> None:
-        while True:
-            time.sleep(CHECK_SECONDS)
-            self.refresh()
+
+# The configuration file.
+
+
+WATCH_SECONDS = 5.0
+"""How often a watched file is read; it is loaded once two readings in a row are equal."""
+
+
+class FileWatch:
+    """Notices that the content of the file at ``path`` has changed since the creation of this object, and rests.
+
+    The content decides, because a mounted ConfigMap changes by a symbolic link, with any modification time. A file that
+    cannot be read has no content.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._content = self._newest = self._read()
+
+    def has_changed(self) -> bool:
+        """Return whether the content is that of the last call, and differs from that of the last change."""
+        before, self._newest = self._newest, self._read()
+        # Half a file can be valid, so a file that is still being written must not be loaded.
+        if self._newest != before or self._newest == self._content:
+            return False
+        self._content = self._newest
+        return True
+
+    def _read(self) -> bytes | None:
+        from nomad_exporter.config.yaml import MAX_BYTES  # Imported here: without a file, PyYAML is not loaded.
+
+        try:
+            with self._path.open("rb") as stream:
+                return stream.read(MAX_BYTES + 1)
+        except OSError:
+            return None

@@ -103,8 +103,9 @@ class JobOutcome(Enum):
 
 
 class Poller:
-    """The polls of all agents: records every reading in ``store``, and passes its changes to ``on_changes``.
+    """The polls of all agents: records every reading in ``store``.
 
+    ``on_changes`` receives the changes of each reading that does not merely repeat the previous answer.
     ``find_wire`` returns the wire to an agent, or None if a reload has removed or changed the agent. ``tokens`` knows
     how long the exporter's tokens are valid. ``seconds`` is the timeout of one poll. ``sources`` are the sources that
     are enabled. ``on_behind`` is called for each server that seems behind its leader.
@@ -143,7 +144,9 @@ class Poller:
         _log.debug("polled", agent=agent.name, source=source, seconds=f"{polled.seconds:.3f}", bytes=polled.size)
         reading = with_node_name(polled, self._snapshot(agent).node_name, wire.get, self._clock, self._seconds)
         reading = self._with_token(agent, wire, reading)
-        self._on_changes(agent, self._store.record(agent, reading))
+        changes = self._store.record(agent, reading)
+        if changes or reading.outcome != previous:
+            self._on_changes(agent, changes)
         if source is SELF:
             for behind in self._store.find_behind(agent):
                 self._on_behind(behind)

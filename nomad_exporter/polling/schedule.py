@@ -1,15 +1,13 @@
-"""The schedule: a beat that starts the poll jobs which are due. No other module uses apscheduler.
+"""The schedule: decides when everything happens that repeats, and rests in between. Only it uses apscheduler.
 
-The beat is apscheduler's only job. It runs when the next poll job is due, and at least every ``MAX_BEAT_SECONDS``. The
-timetable decides what runs; worker threads run it.
-
-Clock steps: apscheduler decides by the wall clock. If the wall clock is set back by an hour, apscheduler runs nothing
-for an hour. The timetable is in monotonic time, and ``resync`` corrects the beat after a step.
+Each chore is a job of apscheduler. All polls together are one more job, the beat: it runs when the next poll is due in
+the timetable, and hands the polls to worker threads.
 """
 
 from __future__ import annotations
 
 import contextlib
+import math
 import threading
 import traceback
 from collections.abc import Callable, Iterable
@@ -24,11 +22,11 @@ from apscheduler.triggers.base import BaseTrigger
 from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
+from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable, next_due
 from nomad_exporter.polling.workers import Workers
 
-MAX_BEAT_SECONDS = 1.0
-"""The maximum time between two beats."""
+MAX_REST_SECONDS = 5.0
+"""The longest rest of the scheduler, and so the longest time until it notices a step of the wall clock."""
 
 MIN_BEAT_SECONDS = 0.03
 """The minimum time between two beats; all jobs that become due meanwhile start at the second one."""
@@ -37,20 +35,53 @@ STEP_SECONDS = 1.0
 """The minimum difference between the clocks that counts as a step; every beat corrects slower drift."""
 
 _BEAT = "beat"
+_ROUNDING_SECONDS = 0.001
 
 _log = logs.get_logger(__name__)
 
 
-class _Beat(BaseTrigger):  # type: ignore[misc]  # apscheduler has no types
-    """Triggers the beat: ``next_beat`` returns its wall time."""
+class _Trigger(BaseTrigger):  # type: ignore[misc]  # apscheduler has no types
+    """Triggers a job at the wall time that ``plan`` returns after each run; missed runs are not made up for."""
 
-    def __init__(self, next_beat: Callable[[], datetime]) -> None:
-        self._next_beat = next_beat
+    def __init__(self, plan: Callable[[], datetime]) -> None:
+        self._plan = plan
 
     def get_next_fire_time(self, _: datetime | None, now: datetime) -> datetime:
-        """Return the wall time of the next beat; called by apscheduler."""
+        """Return the wall time of the next run; called by apscheduler."""
         # apscheduler repeats the call until the result is later than now, so an earlier time would be an endless loop.
-        return max(self._next_beat(), now + datetime.resolution)
+        return max(self._plan(), now + datetime.resolution)
+
+
+class _Scheduler(BackgroundScheduler):  # type: ignore[misc]  # likewise
+    """Runs jobs in its own thread, and all of them at once after a step of the wall clock.
+
+    apscheduler decides by the wall clock: if that is set back by an hour, it would run nothing for an hour.
+    """
+
+    def __init__(self, clock: Clock, on_clock_step: Callable[[], None]) -> None:
+        super().__init__(
+            timezone=UTC, executors={"default": DebugExecutor()}, job_defaults={"misfire_grace_time": None}
+        )
+        self._clock, self._on_clock_step, self._woke = clock, on_clock_step, clock()
+
+    def _process_jobs(self) -> float:
+        """Run the jobs that are due, and return the seconds to rest; apscheduler calls this whenever it wakes."""
+        before, self._woke = self._woke, self._clock()
+        step = self._woke.wall - before.wall - self._woke.since(before)
+        if abs(step) >= STEP_SECONDS:
+            self._on_clock_step()
+            _log.warning("clock stepped", seconds=f"{step:+.1f}")
+            for job in self.get_jobs():
+                self.advance(job.id, _wall_time(0.0, self._woke))
+        rest: float | None = super()._process_jobs()
+        return MAX_REST_SECONDS if rest is None else min(rest, MAX_REST_SECONDS)
+
+    def advance(self, name: str, to: datetime) -> None:
+        """Run the job ``name`` at a wall time, unless it is due earlier."""
+        job = self.get_job(name)
+        if job and to < job.next_run_time:
+            with contextlib.suppress(JobLookupError):  # The scheduler was stopped.
+                job.modify(next_run_time=to)
 
 
 class Schedule:
@@ -72,24 +103,18 @@ class Schedule:
         on_clock_step: Callable[[], None],
     ) -> None:
         self._clock, self._jobs, self._timetable = clock, jobs, timetable
-        self._on_activity, self._on_skip, self._on_clock_step = on_activity, on_skip, on_clock_step
+        self._on_activity, self._on_skip = on_activity, on_skip
         self._lock = threading.Lock()
         self._workers, self._was_refused = workers, False
-        self._next_beat = 0.0
-        self._offset = 0.0
-        self._scheduler = BackgroundScheduler(
-            timezone=UTC,
-            executors={"default": DebugExecutor()},  # Runs the beat in apscheduler's own thread.
-            job_defaults={"coalesce": True, "max_instances": 1, "misfire_grace_time": None},
-        )
+        self._next_beat, self._next_runs = 0.0, math.inf
+        self._scheduler = _Scheduler(clock, on_clock_step)
 
     def start(self) -> None:
         """Start the beat, and with it the jobs."""
         at = self._clock()
-        self._offset = at.wall - at.monotonic
         with self._lock:
             self._timetable.replace(self._jobs, at.monotonic)
-        self._scheduler.add_job(self._run_beat, _Beat(self._plan_beat), id=_BEAT, next_run_time=_wall_time(0.0, at))
+        self._scheduler.add_job(self._run_beat, _Trigger(self._plan_beat), id=_BEAT, next_run_time=_wall_time(0.0, at))
         self._scheduler.start()
 
     def replace(self, jobs: Iterable[PollJob]) -> None:
@@ -105,19 +130,22 @@ class Schedule:
             self._timetable.hasten(name, at.monotonic + seconds)
         self._advance_beat(at)
 
-    def resync(self) -> None:
-        """Correct the beat if the wall clock has stepped since the previous call; call once per second."""
-        at = self._clock()
-        step = at.wall - at.monotonic - self._offset
-        self._offset += step
-        if abs(step) >= STEP_SECONDS:
-            self._on_clock_step()
-            _log.warning("clock stepped", seconds=f"{step:+.1f}")
-            self._move_beat(_wall_time(0.0, at))
+    def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:
+        """Call ``request`` every ``seconds``. It must return at once, as ``Chore.request`` does."""
+
+        def plan() -> datetime:
+            return _wall_time(seconds, self._clock())
+
+        self._scheduler.add_job(request, _Trigger(plan), id=name, next_run_time=plan())
+
+    def hasten_chore(self, name: str, seconds: float) -> None:
+        """Request the chore ``name`` in ``seconds`` if it is due later; its interval then counts from there."""
+        self._scheduler.advance(name, _wall_time(seconds, self._clock()))
 
     def stop(self) -> None:
         """Start no more runs; do not wait for the running jobs."""
-        self._scheduler.shutdown(wait=False)
+        if self._scheduler.running:
+            self._scheduler.shutdown(wait=False)
         self._workers.stop()
 
     def join(self, seconds: float) -> bool:
@@ -129,13 +157,12 @@ class Schedule:
     def _run_beat(self) -> None:
         """Start the jobs that are due."""
         with self._lock:
-            jobs = self._timetable.take(self._clock().monotonic)
+            now = self._clock().monotonic
+            jobs = self._timetable.take(now)
+            # Plan for their next runs now, or the end of each run would wake the scheduler once more.
+            self._next_runs = min((next_due(each.job, now) for each in jobs), default=math.inf)
         self._workers.submit(*(partial(self._work, scheduled) for scheduled in jobs))
-        self._log_refusal()
-
-    def _log_refusal(self) -> None:
-        """Log that the operating system refuses threads; once until it allows one."""
-        if self._workers.is_refused and not self._was_refused:
+        if self._workers.is_refused and (not self._was_refused):
             _log.error("cannot start a thread for polls, which will be late")
         self._was_refused = self._workers.is_refused
 
@@ -143,8 +170,8 @@ class Schedule:
         """Return the wall time of the next beat."""
         at = self._clock()
         with self._lock:
-            due = self._timetable.next_due() - at.monotonic
-            wait = min(max(due, MIN_BEAT_SECONDS), MAX_BEAT_SECONDS)
+            due = min(self._timetable.next_due(), self._next_runs) - at.monotonic
+            wait = min(max(due, MIN_BEAT_SECONDS), MAX_REST_SECONDS)
             self._next_beat = at.monotonic + wait
         return _wall_time(wait, at)
 
@@ -152,14 +179,10 @@ class Schedule:
         """Move the next beat to an earlier time if a job is due before it; ``at`` is the present."""
         with self._lock:
             wait = max(self._timetable.next_due() - at.monotonic, MIN_BEAT_SECONDS)
-            if at.monotonic + wait >= self._next_beat:
+            if at.monotonic + wait + _ROUNDING_SECONDS >= self._next_beat:
                 return
             self._next_beat = at.monotonic + wait
-        self._move_beat(_wall_time(wait, at))
-
-    def _move_beat(self, to: datetime) -> None:
-        with contextlib.suppress(JobLookupError):  # The schedule was stopped.
-            self._scheduler.modify_job(_BEAT, next_run_time=to)
+        self._scheduler.advance(_BEAT, _wall_time(wait, at))
 
     # The workers.
 
@@ -181,18 +204,17 @@ class Schedule:
         try:
             return scheduled.job.action(lateness)
         except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the polls of the agent.
-            _log_error(scheduled.job, error)
+            # Not the text of the exception, which can quote an agent.
+            frames = traceback.extract_tb(error.__traceback__)
+            _log.error(
+                "poll job failed",
+                job=scheduled.job.name,
+                error=type(error).__name__,
+                where=f"{frames[-1].name}:{frames[-1].lineno}",
+            )
             return JobOutcome.COMPLETED
 
 
 def _wall_time(wait: float, at: Instant) -> datetime:
     """Return the wall time ``wait`` seconds after ``at``."""
     return datetime.fromtimestamp(at.wall + wait, UTC)
-
-
-def _log_error(job: PollJob, error: Exception) -> None:
-    """Log where a job failed, in one line, without the exception's text; the job runs again when next due."""
-    frames = traceback.extract_tb(error.__traceback__)
-    _log.error(
-        "poll job failed", job=job.name, error=type(error).__name__, where=f"{frames[-1].name}:{frames[-1].lineno}"
-    )

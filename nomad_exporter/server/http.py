@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from dataclasses import dataclass, field
-from functools import cached_property, partial
+from email.utils import formatdate
+from functools import cached_property, lru_cache, partial
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import parse_qs
@@ -54,7 +56,7 @@ class Request:
     @cached_property
     def query_params(self) -> Mapping[str, list[str]]:
         """The decoded values of each query parameter, empty values included."""
-        return parse_qs(self.query, keep_blank_values=True)
+        return parse_qs(self.query, keep_blank_values=True) if self.query else {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,10 +115,16 @@ def request_response(respond: Respond) -> Application:
         request = _request(scope, receive)
         response = await _respond_safely(respond, request)
         headers = [(name.lower().encode(), value.encode("latin-1")) for name, value in response.all_headers.items()]
+        headers.append((b"date", _format_date(int(time.time()))))
         await send({"type": "http.response.start", "status": response.status_code, "headers": headers})
         await send({"type": "http.response.body", "body": b"" if request.method == "HEAD" else response.body})
 
     return serve
+
+
+@lru_cache(1)
+def _format_date(second: int) -> bytes:
+    return formatdate(second, usegmt=True).encode()
 
 
 def _request(scope: Message, receive: Receive) -> Request:

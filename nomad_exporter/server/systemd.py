@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from collections.abc import Callable, Mapping
 
@@ -13,7 +14,10 @@ STOPPING = "STOPPING=1"
 ALIVE = "WATCHDOG=1"
 
 SEND_SECONDS = 0.1
-"""How long a message waits while systemd reads none; no page is served meanwhile."""
+"""How long a message waits while systemd reads none."""
+
+ALIVE_SECONDS = 5.0
+"""The longest time between two signs of life."""
 
 Notify = Callable[[str], bool]
 """Sends a message, and returns whether that succeeded. Never raises."""
@@ -25,6 +29,14 @@ def reloading(now: Instant) -> str:
     """Return the message that a reload has begun; ``READY`` ends the reload."""
     # Without the time, newer versions of systemd do not recognize the end of the reload.
     return f"RELOADING=1\nMONOTONIC_USEC={int(now.monotonic * 1_000_000)}"
+
+
+def alive_interval(environment: Mapping[str, str]) -> float | None:
+    """Return the seconds between signs of life, at least six in the time of the watchdog; None without systemd."""
+    if not environment.get("NOTIFY_SOCKET"):
+        return None
+    watchdog = re.fullmatch(r"[1-9][0-9]{0,19}", environment.get("WATCHDOG_USEC", ""))
+    return min(int(watchdog[0]) / 1e6 / 6, ALIVE_SECONDS) if watchdog else ALIVE_SECONDS
 
 
 def notifier(environment: Mapping[str, str]) -> Notify:

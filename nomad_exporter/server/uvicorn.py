@@ -16,12 +16,9 @@ from functools import partial
 import uvicorn
 import uvloop
 
-from nomad_exporter import logs
 from nomad_exporter.server.http import Application
 from nomad_exporter.server.protocol import Protocol
 from nomad_exporter.server.tls import CLIENT
-
-_log = logs.get_logger(__name__)
 
 GRACE_SECONDS = 1
 """How long running responses may take after a stop was requested."""
@@ -31,6 +28,9 @@ THREADS = 5
 
 GetContext = Callable[[], ssl.SSLContext | None]
 """Returns the TLS context of new connections; None for plain HTTP."""
+
+CallSoon = Callable[[Callable[[], object]], object]
+"""Runs a function on the event loop of the server; safe for threads."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,9 +46,9 @@ class Listener:
 class _Server(uvicorn.Server):
     """uvicorn's server without its signal handlers, and with our acceptance of connections."""
 
-    def __init__(self, listener: Listener) -> None:
+    def __init__(self, listener: Listener, stopping: asyncio.Event) -> None:
         super().__init__(_uvicorn_config(listener.application, listener.protocol))
-        self.listener = listener
+        self.listener, self._stopping = listener, stopping
         self._accepting: list[asyncio.Task[None]] = []
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
@@ -57,6 +57,10 @@ class _Server(uvicorn.Server):
             asyncio.create_task(accept(each, self._new_protocol, self.listener.get_context)) for each in sockets or ()
         ]
         self.started = True
+
+    async def main_loop(self) -> None:
+        # uvicorn's own loop wakes ten times a second, to look for a stop and to renew the header Date.
+        await self._stopping.wait()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         for task in self._accepting:
@@ -74,7 +78,7 @@ class _Server(uvicorn.Server):
 
 
 def _uvicorn_config(application: Application, protocol: type[Protocol]) -> uvicorn.Config:
-    """Return the settings of uvicorn: no header of its own except Date, and no logs."""
+    """Return the settings of uvicorn: no header of its own, and no logs."""
     return uvicorn.Config(
         application,
         http=protocol,
@@ -90,34 +94,25 @@ def _uvicorn_config(application: Application, protocol: type[Protocol]) -> uvico
 
 
 def serve(
-    listeners: Sequence[Listener],
-    *,
-    on_start: Callable[[], None],
-    every_second: Callable[[], None],
-    on_hangup: Callable[[], object],
+    listeners: Sequence[Listener], *, on_start: Callable[[CallSoon], None], on_hangup: Callable[[], object]
 ) -> None:
     """Serve until SIGTERM or SIGINT.
 
-    Call ``on_start`` once the threads of the server exist, ``every_second`` once per second, and ``on_hangup`` at each
-    SIGHUP, all on the event loop of the server. Unblock SIGHUP: a signal that arrived while it was blocked is then
-    handled.
+    Call ``on_start`` once the threads of the server exist, and ``on_hangup`` at each SIGHUP, also at one that arrived
+    while the signal was blocked. Both run on the event loop.
     """
-    uvloop.run(_serve(listeners, on_start, every_second, on_hangup))
 
+    async def run() -> None:
+        loop, stopping = asyncio.get_running_loop(), asyncio.Event()
+        await _start_threads()
+        on_start(loop.call_soon_threadsafe)
+        loop.add_signal_handler(signal.SIGTERM, stopping.set)
+        loop.add_signal_handler(signal.SIGINT, stopping.set)
+        loop.add_signal_handler(signal.SIGHUP, on_hangup)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGHUP})
+        await asyncio.gather(*(_Server(each, stopping).serve(list(each.sockets)) for each in listeners))
 
-async def _serve(
-    listeners: Sequence[Listener],
-    on_start: Callable[[], None],
-    every_second: Callable[[], None],
-    on_hangup: Callable[[], object],
-) -> None:
-    servers = [_Server(listener) for listener in listeners]
-    await _start_threads()
-    on_start()
-    _add_signal_handlers(lambda: _stop(servers), lambda: _run_safely(on_hangup))
-    ticking = asyncio.create_task(_tick(every_second))
-    await asyncio.gather(*(server.serve(list(server.listener.sockets)) for server in servers))
-    ticking.cancel()
+    uvloop.run(run())
 
 
 async def _start_threads() -> None:
@@ -126,33 +121,6 @@ async def _start_threads() -> None:
     loop.set_default_executor(ThreadPoolExecutor(THREADS, "serve"))
     with contextlib.suppress(RuntimeError):  # No more threads already, or BrokenBarrierError: fewer have to do.
         await asyncio.gather(*(loop.run_in_executor(None, together.wait, 1.0) for _ in range(THREADS)))
-
-
-def _stop(servers: Sequence[_Server]) -> None:
-    for server in servers:
-        server.should_exit = True
-
-
-def _add_signal_handlers(on_stop: Callable[[], None], on_hangup: Callable[[], None]) -> None:
-    """Call ``on_stop`` on the running event loop at SIGTERM and SIGINT, and ``on_hangup`` at SIGHUP."""
-    loop = asyncio.get_running_loop()
-    for number, handler in ((signal.SIGTERM, on_stop), (signal.SIGINT, on_stop), (signal.SIGHUP, on_hangup)):
-        loop.add_signal_handler(number, handler)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGHUP})
-
-
-async def _tick(every_second: Callable[[], None]) -> None:
-    while True:
-        await asyncio.sleep(1)
-        _run_safely(every_second)
-
-
-def _run_safely(task: Callable[[], object]) -> None:
-    """Run ``task``, and log an exception as one line."""
-    try:
-        task()
-    except Exception as error:  # noqa: BLE001  # An exception would end _tick, and no handler would report it.
-        _log.error("background task failed", error=type(error).__name__)
 
 
 # Accepting connections.

@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 import datetime
-import threading
 import time
-from collections.abc import Iterator
 
 import pytest
 from apscheduler.schedulers import base
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.schedule import Schedule
-from nomad_exporter.polling.timetable import PollJob, Timetable
-from nomad_exporter.polling.workers import Workers
-from tests.support.waiting import PATIENCE
+from nomad_exporter.polling.timetable import PollJob
+from tests.support.schedules import Calls, ScheduleRunner, recorded_log
+from tests.support.waiting import eventually
 
 HOUR = 3600.0
 
@@ -38,68 +34,47 @@ class SteppedClock:
         return Instant(time.time() + self.step, time.monotonic())
 
 
-class Polls:
-    """The action of a poll job; a test can wait for its runs."""
-
-    def __init__(self) -> None:
-        self._runs = threading.Semaphore(0)
-
-    def __call__(self, _: float) -> JobOutcome:
-        self._runs.release()
-        return JobOutcome.COMPLETED
-
-    def wait_for(self, number: int) -> bool:
-        """Wait for this number of further runs; return False if they do not come in time."""
-        return all(self._runs.acquire(timeout=PATIENCE) for _ in range(number))
-
-
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> SteppedClock:
     return SteppedClock(monkeypatch)
 
 
 @pytest.fixture
-def steps() -> list[int]:
-    return []
+def runner():
+    runner = ScheduleRunner()
+    yield runner
+    runner.stop()
 
 
 @pytest.fixture
-def polls() -> Polls:
-    return Polls()
+def go_on(clock, runner):
+    """Start a poll and a chore, and return a function that waits for three further runs of each."""
+    polls, chores = Calls(), Calls()
+    runner.start(PollJob("poll", 0.05, polls), at=clock).add_chore("chore", 0.05, chores)
+
+    def wait():
+        enough = polls.number + 3, chores.number + 3
+        eventually(lambda: polls.number >= enough[0] and chores.number >= enough[1])
+
+    wait()
+    return wait
 
 
-@pytest.fixture
-def schedule(clock: SteppedClock, polls: Polls, steps: list[int]) -> Iterator[Schedule]:
-    schedule = Schedule(
-        jobs=[PollJob("poll", 0.05, polls)],
-        clock=clock,
-        timetable=Timetable(),
-        workers=Workers("poll"),
-        on_activity=lambda _: None,
-        on_skip=lambda _: None,
-        on_clock_step=lambda: steps.append(1),
-    )
-    schedule.start()
-    yield schedule
-    schedule.stop()
-    assert schedule.join(PATIENCE)
+@pytest.mark.parametrize("step", [HOUR, -HOUR, 365 * 24 * HOUR, 1.5, -1.5])
+def test_polls_and_chores_continue_after_a_step(clock, runner, go_on, step):
+    with recorded_log("nomad_exporter.polling.schedule") as records:
+        clock.step = step
+        go_on()
+
+    (record,) = records
+    assert (record.getMessage(), runner.clock_steps.number) == ("clock stepped", 1)
+    assert float(record.fields["seconds"]) == pytest.approx(step, abs=0.4)
 
 
-@pytest.mark.parametrize("step", [HOUR, -HOUR, 365 * 24 * HOUR], ids=["hour forward", "hour back", "year forward"])
-def test_polls_continue_after_a_step(
-    schedule: Schedule, clock: SteppedClock, polls: Polls, steps: list[int], step: float
-) -> None:
-    assert polls.wait_for(3)
+@pytest.mark.parametrize("drift", [0.4, -0.4])
+def test_slow_drift_never_adds_up_to_a_step(clock, runner, go_on, drift):
+    for _ in range(3):
+        clock.step += drift
+        go_on()
 
-    clock.step = step
-    schedule.resync()
-
-    assert polls.wait_for(10)
-    assert steps == [1]
-
-
-def test_steady_clock_causes_no_resync(schedule: Schedule, steps: list[int]) -> None:
-    schedule.resync()
-    schedule.resync()
-
-    assert steps == []
+    assert runner.clock_steps.number == 0

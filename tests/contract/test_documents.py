@@ -249,7 +249,7 @@ def test_queries_are_valid(tmp_path: Path) -> None:
 def test_example_fleet_is_valid(monkeypatch: pytest.MonkeyPatch) -> None:
     configs: list[Config] = []
 
-    def run(config: Config, _: object) -> int:
+    def run(config: Config, *_: object) -> int:
         configs.append(config)
         return 0
 

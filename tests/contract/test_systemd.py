@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from tests.support.agents import RecordedAgent
-from tests.support.exporter import running
+from tests.support.agents import RecordedAgent, free_port
+from tests.support.exporter import command, environment, running
+from tests.support.http import send
 from tests.support.real_tools import require_tool
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
 UNIT = Path(__file__).parents[2] / "deploy/systemd/nomad-exporter.service"
 
@@ -28,7 +32,7 @@ class Systemd:
     """The notification socket of systemd, and the messages that arrive."""
 
     def __init__(self, path: Path) -> None:
-        self.environment = {"NOTIFY_SOCKET": str(path)}
+        self.environment = {"NOTIFY_SOCKET": str(path), "WATCHDOG_USEC": "3000000"}
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.settimeout(PATIENCE)
         self.socket.bind(str(path))
@@ -78,11 +82,62 @@ def test_token_file_that_hangs_delays_no_start(systemd: Systemd, tmp_path: Path)
             assert "token_file must be" in exporter.get("/health?agent=c2").text
 
 
-def test_service_reports_every_second_that_it_is_alive(systemd: Systemd) -> None:
+def test_service_reports_that_it_is_alive(systemd: Systemd) -> None:
     with running(env=systemd.environment):
         messages = {systemd.socket.recv(1000) for _ in range(3)}
 
     assert b"WATCHDOG=1" in messages
+
+
+def assert_all_goes_on(systemd, url):
+    """Wait for further polls on the page of metrics, and then for further signs of life."""
+
+    def polls():
+        return int(re.search(r'polls_total{.*"health"} (\d+)', send("GET", f"{url}/metrics").text)[1])
+
+    before = polls()
+    eventually(lambda: polls() > before + 3)
+    while select.select([systemd.socket], [], [], 0)[0]:
+        systemd.socket.recv(1000)
+    assert b"WATCHDOG=1" in {systemd.socket.recv(1000) for _ in range(2)}
+
+
+def test_dead_mount_delays_no_poll_page_message_or_log_line(systemd, tmp_path):
+    config, web = tmp_path / "fleet.yml", tmp_path / "web.yml"
+    web.write_text("")
+    with ExitStack() as stack, ExitStack() as agents:
+        agent = agents.enter_context(RecordedAgent("2.0.5/healthy/c1-client"))
+        config.write_text(f"agents: [{{name: c1, address: '{agent.url}'}}]")
+        flags = f"--config.file={config}", "--config.auto-reload", f"--web.config.file={web}"
+        exporter = stack.enter_context(running(*flags, "--poll.health-interval=200ms", env=systemd.environment))
+        for file in (config, web):
+            os.mkfifo(tmp_path / "pipe")
+            (tmp_path / "pipe").rename(file)
+        for file in (config, web):
+            stack.enter_context(file.open("w"))  # Returns once the watch reads, which then never ends.
+
+        assert_all_goes_on(systemd, exporter.url)
+        agents.close()
+        exporter.wait_for_line("agent not live")
+        assert exporter.stop() == 0
+
+
+def test_log_that_nobody_reads_delays_no_poll_page_or_message(systemd):
+    reading, writing = os.pipe()
+    os.write(writing, bytes(fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ)))
+    address = f"127.0.0.1:{free_port()}"
+    flags = f"--web.listen-address={address}", "--poll.health-interval=200ms", "--log.level=debug"
+    with RecordedAgent("2.0.5/healthy/c1-client") as agent, ExitStack() as stack:
+        stack.callback(os.close, reading)
+        stack.callback(os.close, writing)
+        variables = environment({**systemd.environment, "NOMAD_ADDR": agent.url})
+        process = stack.enter_context(subprocess.Popen(command(*flags), env=variables, stderr=writing))
+        stack.callback(process.kill)
+
+        assert systemd.next_state() == "READY=1"
+        assert_all_goes_on(systemd, f"http://{address}")
+        process.terminate()
+        assert process.wait(PATIENCE) == 0
 
 
 def analyze(*arguments: str | Path) -> tuple[int, str]:

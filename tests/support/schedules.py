@@ -62,8 +62,7 @@ class ScheduleRunner:
     def stop(self) -> None:
         self.release.set()
         for schedule in self._schedules:
-            if schedule._scheduler.running:
-                schedule.stop()
+            schedule.stop()
             assert schedule.join(PATIENCE)
 
 

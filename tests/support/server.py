@@ -54,8 +54,7 @@ listener = Listener(
 )
 serve(
     [listener],
-    on_start=lambda: None,
-    every_second=lambda: print("a second passed", flush=True),
+    on_start=lambda _: None,
     on_hangup=lambda: print("hangup", flush=True),
 )
 print("served", flush=True)

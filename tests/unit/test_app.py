@@ -84,7 +84,7 @@ def test_exporter_that_does_not_poll_reports_nothing_to_systemd() -> None:
         messages.append(message)
         return True
 
-    Exporter(CONFIG, lambda: CONFIG, notify=notify).tick()
+    Exporter(CONFIG, lambda: CONFIG, notify=notify).report_to_systemd()
 
     assert messages == []
 
@@ -95,6 +95,6 @@ def test_end_of_a_reload_is_reported_until_systemd_takes_the_message() -> None:
     exporter = Exporter(CONFIG, lambda: others, notify=lambda message: message != READY or next(replies))
     exporter.reload()
     for _ in range(5):
-        exporter.tick()
+        exporter.report_to_systemd()
 
     assert next(replies, None) is None

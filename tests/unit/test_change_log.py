@@ -16,7 +16,7 @@ from nomad_exporter.polling.transitions import Change, Event
 from nomad_exporter.verdicts.changes import FleetState, next_state
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
-from tests.support.schedules import recorded_log
+from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import PATIENCE
 
 FAILED = Change(Event.POLL_FAILED, {"source": "health", "reason": "refused"})
@@ -144,10 +144,9 @@ def test_equal_verdicts_of_many_agents_become_one(
 
 
 def test_lines_that_wait_are_written_at_the_stop(log: ChangeLog, records: list[logging.LogRecord]) -> None:
-    log.start()
     for each in AGENTS:
         log.log_changes(each, [FAILED])
-    log.stop()
+    log.flush()
 
     assert fields(records[-1])["agents"] == "407"
 
@@ -158,12 +157,11 @@ def test_no_line_of_several_threads_is_lost(log: ChangeLog, records: list[loggin
             log.log_changes(each, [FAILED])
 
     threads = [threading.Thread(target=log_some, args=(first,)) for first in range(4)]
-    log.start()
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join(PATIENCE)
-    log.stop()
+    log.flush()
 
     assert sum(int(fields(record).get("agents", 1)) for record in records) == len(AGENTS)
 
@@ -173,10 +171,9 @@ class BlockedHandler(logging.Handler):
 
     def __init__(self) -> None:
         super().__init__()
-        self.lock = None
         self.blocked, self.unblock = threading.Event(), threading.Event()
 
-    def emit(self, record: logging.LogRecord) -> None:
+    def handle(self, record: logging.LogRecord) -> None:
         if not self.blocked.is_set():
             self.blocked.set()
             self.unblock.wait(PATIENCE)
@@ -200,23 +197,17 @@ def test_blocked_log_blocks_no_other_thread(log: ChangeLog, fleet: Fleet) -> Non
     assert len(records) == 2
 
 
-def test_failed_check_is_logged_and_the_checks_go_on(
-    log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    checked = threading.Event()
-    errors = iter([RuntimeError("hidden")])
+def test_news_ask_for_checks_until_no_line_waits(fleet):
+    requests = Calls()
+    log = ChangeLog(fleet.clock, fleet.update, requests)
+    for each in AGENTS:
+        log.log_changes(each, [FAILED])
+    assert requests.number == 1
 
-    def fail_once(known: FleetState, now: Instant) -> FleetState:
-        for error in errors:
-            raise error
-        checked.set()
-        return known
+    log.check()  # Too early for the lines that wait.
+    assert requests.number == 2
 
-    monkeypatch.setattr("nomad_exporter.change_log.CHECK_SECONDS", 0.001)
-    monkeypatch.setattr(log, "_update", fail_once)
-    log.start()
-    assert checked.wait(PATIENCE)
-    log.stop()
-
-    assert messages(records) == ["check of verdicts failed"]
-    assert fields(records[0]) == {"error": "RuntimeError"}
+    for _ in range(5):
+        fleet.now += MOMENT_SECONDS
+        log.check()
+    assert requests.number == 3

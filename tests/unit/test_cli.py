@@ -40,7 +40,7 @@ def load(monkeypatch: pytest.MonkeyPatch) -> LoadArguments:
     def load_arguments(*arguments: str) -> Config:
         configs: list[Config] = []
 
-        def run_exporter(config: Config, _: Callable[[], Config | str]) -> int:
+        def run_exporter(config: Config, *_: object) -> int:
             configs.append(config)
             return 0
 

@@ -22,6 +22,7 @@ from tests.support.exporter import running
 from tests.support.waiting import eventually
 from tools.bench import fleet, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
+from tools.bench.rest import measure_rest
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
@@ -41,14 +42,28 @@ Table = Mapping[str, Sequence[Figures]]
 
 def measure_pages(repeats: int, folder: Path) -> Table:
     """Measure the pages about one server, beside the references."""
-    programs = {"prometheus_client": serving.prometheus_client, **({"nginx": serving.nginx} if _has("nginx") else {})}
+    programs = {
+        "bare server": serving.bare_server,
+        "prometheus_client": serving.prometheus_client,
+        **({"nginx": serving.nginx} if _has("nginx") else {}),
+    }
     with fleet.running(SERVER) as port, ExitStack() as stack:
         with fleet.on_core(0):
             exporter = stack.enter_context(running("--nomad.address", f"http://127.0.0.1:{port}"))
         eventually(lambda: exporter.get("/-/ready").ok)
+        eventually(lambda: "nomad_cluster_nodes" in exporter.get("/metrics").text)
+        serving.save_pages(exporter, folder)
         urls = {name: stack.enter_context(program(exporter, folder)) for name, program in programs.items()}
         pages = {page: partial(serving.measure_page, exporter, urls, page, PAGE_SECONDS) for page in serving.PAGES}
         return repeat(pages, repeats)
+
+
+def measure_agents(repeats: int, other: Path | None) -> Table:
+    """Measure an exporter beside one client, and one beside a server."""
+    with fleet.running(CLIENT) as client, fleet.running(SERVER) as server:
+        return repeat(
+            {"client": partial(measure_rest, client, other), "server": partial(measure_rest, server, other)}, repeats
+        )
 
 
 def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path) -> Table:
@@ -126,12 +141,14 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
+    parser.add_argument("--other", type=Path, help="command of another build, to compare the cost of one agent")
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         tables = {"Response": measure_pages(arguments.repeats, folder)} if _has("wrk") else {}
+        tables["One agent"] = measure_agents(arguments.repeats, arguments.other)
         tables["Clients"] = measure_polls(arguments.clients, arguments.repeats, arguments.seconds, folder)
     text = "\n\n".join(to_markdown(title, table) for title, table in tables.items())
     print(text)

@@ -22,7 +22,8 @@ from typing import cast
 
 import uvloop
 
-from tests.support.recordings import situation
+from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
+from tests.support.recordings import NO_NODES, situation
 
 Responses = dict[bytes, Iterator[bytes]]
 """The responses to each path, in turn without end."""
@@ -94,9 +95,8 @@ def _context(certificate: str) -> ssl.SSLContext:
 
 
 async def _serve(recording: str, *certificate: str) -> None:
-    responses = {
-        path.encode(): _variants(each.status, each.body) for path, each in situation(recording).answers.items()
-    }
+    answers = {**situation(recording).answers, FIRST_PAGE: NO_NODES}
+    responses = {path.encode(): _variants(each.status, each.body) for path, each in answers.items()}
     loop = asyncio.get_running_loop()
     context = _context(*certificate) if certificate else None
     server = await loop.create_server(

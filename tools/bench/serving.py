@@ -1,4 +1,4 @@
-"""What scrapes and probes cost, beside nginx with the same bytes and prometheus_client with the same series.
+"""What scrapes and probes cost, beside other servers with the same bytes and prometheus_client with the same series.
 
 ``python -m tools.bench.serving URL`` serves the series of a page by prometheus_client, and prints the port.
 """
@@ -40,15 +40,15 @@ http { access_log off; keepalive_requests 1000000; server { listen 127.0.0.1:%d;
 
 
 def measure_page(exporter: Exporter, references: Mapping[str, str], page: str, seconds: float) -> Figures:
-    """Return what a page costs, and the requests per second that eight clients get, also from the ``references``."""
+    """Return what a page costs, and the requests per second that eight clients get, as ratios to ``references``."""
     path, encoding = PAGES[page]
     before = vitals(exporter.process.pid).cpu
     rate, p99 = _load(exporter.url + path, encoding, seconds)
     cpu = vitals(exporter.process.pid).cpu - before
     figures = {"CPU µs/request": 1e6 * cpu / (rate * seconds), "p99 ms": p99, "requests/s": rate}
     for name, url in references.items():
-        if name == "nginx" or path == "/metrics":
-            figures[f"{name} requests/s"] = _load(f"{url}/{list(PAGES).index(page)}", encoding, seconds)[0]
+        if name != "prometheus_client" or path == "/metrics":
+            figures[f"of {name}"] = rate / _load(f"{url}/{list(PAGES).index(page)}", encoding, seconds)[0]
     return figures
 
 
@@ -62,14 +62,26 @@ def _load(url: str, encoding: str, seconds: float) -> tuple[float, float]:
     return float(found[3]), float(found[1]) * {"us": 0.001, "ms": 1.0, "s": 1000.0}[found[2]]
 
 
-@contextmanager
-def nginx(exporter: Exporter, folder: Path) -> Iterator[str]:
-    """Serve the current pages of the exporter by nginx within the block, and return the URL."""
-    url = f"http://127.0.0.1:{free_port()}"
+def save_pages(exporter: Exporter, folder: Path) -> None:
+    """Save the current pages of the exporter, for the servers that send the same bytes."""
     (folder / "pages").mkdir()
     for number, (path, encoding) in enumerate(PAGES.values()):
         response = requests.get(exporter.url + path, headers={"Accept-Encoding": encoding}, stream=True, timeout=60)
         (folder / "pages" / str(number)).write_bytes(response.raw.read())
+
+
+@contextmanager
+def bare_server(_: Exporter, folder: Path) -> Iterator[str]:
+    """Serve the saved pages by the exporter's own HTTP server within the block, and return the URL."""
+    with _running(sys.executable, "-m", "tools.bench.bare", str(folder / "pages")) as process:
+        assert process.stdout
+        yield f"http://127.0.0.1:{int(process.stdout.readline())}"
+
+
+@contextmanager
+def nginx(_: Exporter, folder: Path) -> Iterator[str]:
+    """Serve the saved pages by nginx within the block, and return the URL."""
+    url = f"http://127.0.0.1:{free_port()}"
     (folder / "nginx.conf").write_text(_NGINX % int(url.rpartition(":")[2]))
     with _running("nginx", "-p", str(folder), "-c", "nginx.conf"):
         eventually((folder / "nginx.pid").exists)

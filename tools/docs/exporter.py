@@ -92,7 +92,7 @@ def _metric(family: Family[Any]) -> Row:
 def own_metrics() -> Iterator[tuple[str, str, list[str], str]]:
     """Yield name, type, labels and HELP of the exporter's own families, except those of its process and of Python."""
     metrics = SelfMetrics()
-    metrics.count_request("/", 200, 0)  # Labels appear with the first sample.
+    metrics.requests.count("/", 200, 0)  # Labels appear with the first sample.
     page = metrics.page(Format.TEXT).decode()
     pattern = r"^# HELP (nomad_exporter_\S+) (.*)\n# TYPE \S+ (\S+)\n\1(?:\{(.*)\})?"
     for name, meaning, kind, labels in re.findall(pattern, page, re.MULTILINE):

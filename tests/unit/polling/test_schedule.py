@@ -1,28 +1,20 @@
-"""The schedule: a beat that starts the jobs which are due, despite failing jobs, hanging jobs and clock steps."""
+"""The schedule: a beat that starts the jobs which are due, despite jobs that fail or hang."""
 
 from __future__ import annotations
 
 import logging
 import threading
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime
-from typing import Any
 
 import pytest
 
-from nomad_exporter.clock import Instant
 from nomad_exporter.polling import schedule as module
 from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.schedule import MAX_BEAT_SECONDS, Schedule
-from nomad_exporter.polling.timetable import PollJob, Timetable
-from tests.support.answers import FakeClock
+from nomad_exporter.polling.timetable import PollJob
 from tests.support.schedules import Calls, RecordingHandler, ScheduleRunner
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
 HOUR = 3600.0
-
-FAR = Instant(wall=4_000_000_000.0, monotonic=5000.0)
-"""An instant in the far future: apscheduler reads the true time, so it runs no beat that is planned then."""
 
 
 def nothing(*_: object) -> None:
@@ -184,14 +176,15 @@ def test_added_job_runs_and_removed_job_does_not(runner: ScheduleRunner) -> None
     assert old.number == runs
 
 
-def test_added_job_does_not_wait_for_the_next_beat(runner: ScheduleRunner) -> None:
-    schedule = runner.start(at=FakeClock(FAR))
-    schedule._run_beat()
-    schedule._plan_beat()
+def test_added_job_ends_the_rest(runner, monkeypatch):
+    monkeypatch.setattr(module, "MAX_REST_SECONDS", HOUR)
+    old, new = Calls(), Calls()
+    schedule = runner.start(new_job("s1", HOUR, old))
+    assert old.wait_for(1)
 
-    schedule.replace([new_job(interval=HOUR)])
+    schedule.replace([new_job("s2", HOUR, new)])
 
-    assert next_beat(schedule) == about(module.MIN_BEAT_SECONDS)
+    assert new.wait_for(1)
 
 
 def test_removing_a_running_job_logs_no_error(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
@@ -212,61 +205,19 @@ def test_removing_a_running_job_logs_no_error(runner: ScheduleRunner, records: l
     assert records == []
 
 
-def test_refused_threads_are_logged_once(
-    runner: ScheduleRunner, records: list[logging.LogRecord], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    schedule = runner.start(at=FakeClock(FAR))
-    for is_refused in (True, True, False, False):
-        monkeypatch.setattr(runner.workers, "is_refused", is_refused)
-        schedule._run_beat()
+def test_refused_threads_are_logged_once(runner, records):
+    calls = Calls()
+    runner.start(new_job(interval=0.02, action=calls))
+    assert calls.wait_for(1)
+
+    runner.workers.is_refused = True
+    runs = calls.number
+    eventually(lambda: calls.number > runs + 3)
 
     assert [record.getMessage() for record in records] == ["cannot start a thread for polls, which will be late"]
 
 
-# The beat.
-
-
-def next_beat(schedule: Schedule) -> float:
-    """Return the wall-clock seconds from ``FAR`` until apscheduler runs the beat."""
-    (job,) = schedule._scheduler.get_jobs()
-    return float(job.next_run_time.timestamp() - FAR.wall)
-
-
-def about(seconds: float) -> Any:
-    """Return a value that equals ``seconds``, within the precision of a wall time."""
-    return pytest.approx(seconds, rel=0, abs=1e-5)
-
-
-def test_first_beat_is_at_once(runner: ScheduleRunner) -> None:
-    assert next_beat(runner.start(at=FakeClock(FAR))) == 0.0
-
-
-def test_beat_without_jobs_is_a_second_later(runner: ScheduleRunner) -> None:
-    schedule = runner.start(at=FakeClock(FAR))
-
-    assert schedule._plan_beat().timestamp() - FAR.wall == about(MAX_BEAT_SECONDS)
-
-
-def test_beat_is_when_the_next_job_is_due(runner: ScheduleRunner) -> None:
-    clock, timetable = FakeClock(FAR), Timetable()
-    schedule = runner.start(new_job(interval=0.5), at=clock, timetable=timetable)
-    (turn,) = timetable.take(FAR.monotonic)
-    timetable.end(turn, JobOutcome.COMPLETED, FAR.monotonic)
-
-    assert schedule._plan_beat().timestamp() - FAR.wall == about(max(turn.due - FAR.monotonic, 0.01))
-
-
-def test_beats_have_a_minimum_distance(runner: ScheduleRunner) -> None:
-    schedule = runner.start(new_job(), at=FakeClock(FAR))
-
-    assert schedule._plan_beat().timestamp() - FAR.wall == about(module.MIN_BEAT_SECONDS)
-
-
-def test_next_fire_time_is_after_now_despite_a_clock_step() -> None:
-    now = datetime.fromtimestamp(FAR.wall, UTC)
-    past = datetime.fromtimestamp(FAR.wall - HOUR, UTC)
-
-    assert module._Beat(lambda: past).get_next_fire_time(None, now) > now
+# Activity.
 
 
 def test_activity_is_the_start_and_the_end_of_a_run(runner: ScheduleRunner) -> None:
@@ -288,65 +239,25 @@ def test_running_job_is_activity_at_its_start_only(runner: ScheduleRunner) -> No
     assert runner.activity.number == 1
 
 
-# Clock steps.
+# Chores.
 
 
-@pytest.mark.parametrize("step", [HOUR, -HOUR, 1.5, -1.5])
-def test_beat_follows_a_clock_step(runner: ScheduleRunner, step: float) -> None:
-    clock = FakeClock(FAR)
-    schedule = runner.start(new_job("s1"), at=clock)
-    clock.advance(0.5)
+def test_chore_repeats_and_is_no_activity_of_polls(runner):
+    calls = Calls()
+    runner.start().add_chore("watch", 0.01, calls)
 
-    clock.step(step)
-    schedule.resync()
-
-    assert next_beat(schedule) == about(step + 0.5)
+    assert calls.wait_for(3)
+    assert runner.activity.number == 0
 
 
-def test_clock_step_is_counted_and_logged_once(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
-    clock = FakeClock(FAR)
-    schedule = runner.start(new_job(), at=clock)
+@pytest.mark.parametrize(("interval", "hastened"), [(HOUR, 0.05), (0.05, HOUR)])
+def test_hastened_chore_runs_at_the_earlier_time(runner, interval, hastened):
+    calls, schedule = Calls(), runner.start()
+    schedule.add_chore("watch", interval, calls)
 
-    clock.step(-HOUR)
-    schedule.resync()
-    clock.advance(1.0)
-    schedule.resync()
+    schedule.hasten_chore("watch", hastened)
 
-    assert runner.clock_steps.number == 1
-    assert [(record.getMessage(), record.__dict__["fields"]) for record in records] == [
-        ("clock stepped", {"seconds": "-3600.0"})
-    ]
-
-
-@pytest.mark.parametrize(
-    "move",
-    [
-        pytest.param(lambda clock: clock.advance(HOUR), id="time passes on both clocks"),
-        pytest.param(lambda clock: clock.step(0.9), id="less than a second forward"),
-        pytest.param(lambda clock: clock.step(-0.9), id="less than a second back"),
-    ],
-)
-def test_small_difference_of_clocks_is_no_step(runner: ScheduleRunner, move: Callable[[FakeClock], None]) -> None:
-    clock = FakeClock(FAR)
-    schedule = runner.start(new_job("s1"), at=clock)
-    before = next_beat(schedule)
-
-    move(clock)
-    schedule.resync()
-
-    assert runner.clock_steps.number == 0
-    assert next_beat(schedule) == before
-
-
-def test_slow_drift_never_adds_up_to_a_step(runner: ScheduleRunner) -> None:
-    clock = FakeClock(FAR)
-    schedule = runner.start(new_job(), at=clock)
-
-    for _ in range(10):
-        clock.step(0.9)
-        schedule.resync()
-
-    assert runner.clock_steps.number == 0
+    assert calls.wait_for(1)
 
 
 # Stop.

@@ -80,6 +80,11 @@ def exchange(
     return request, head, body
 
 
+@pytest.fixture(autouse=True)
+def fixed_time(monkeypatch):
+    monkeypatch.setattr("time.time", lambda: 1_800_000_000.5)
+
+
 def test_response_is_sent_as_start_and_body() -> None:
     _, head, body = exchange(text(200, "ready"))
 
@@ -92,6 +97,7 @@ def test_response_is_sent_as_start_and_body() -> None:
             (b"x-content-type-options", b"nosniff"),
             (b"content-security-policy", b"default-src 'none'; frame-ancestors 'none'"),
             (b"content-length", b"6"),
+            (b"date", b"Fri, 15 Jan 2027 08:00:00 GMT"),
         ],
     }
     assert body == {"type": "http.response.body", "body": b"ready\n"}

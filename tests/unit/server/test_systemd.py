@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.server.systemd import READY, notifier, reloading
+from nomad_exporter.server.systemd import READY, alive_interval, notifier, reloading
 from tests.support.schedules import recorded_log
 
 
@@ -33,3 +33,9 @@ def test_missing_socket_is_only_logged(tmp_path: Path) -> None:
         notifier({"NOTIFY_SOCKET": str(tmp_path / "missing")})(READY)
 
     assert [(record.levelno, record.getMessage()) for record in records] == [(logging.WARNING, "cannot notify systemd")]
+
+
+@pytest.mark.parametrize(("watchdog", "seconds"), [("3000000", 0.5), ("600000000", 5), ("", 5), ("0", 5), ("soon", 5)])
+def test_signs_of_life_follow_the_watchdog(watchdog, seconds):
+    assert alive_interval({"NOTIFY_SOCKET": "@systemd", "WATCHDOG_USEC": watchdog}) == seconds
+    assert alive_interval({"WATCHDOG_USEC": watchdog}) is None

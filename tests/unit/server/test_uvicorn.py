@@ -39,10 +39,6 @@ def test_response_has_no_server_header(server: RunningServer) -> None:
         assert response.getheader("Server") is None
 
 
-def test_function_is_called_every_second(server: RunningServer) -> None:
-    assert server.output.readline() == "a second passed\n"
-
-
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=["SIGTERM", "SIGINT"])
 def test_signal_ends_serve_but_not_the_program(number: signal.Signals, server: RunningServer) -> None:
     server.stop(number)

@@ -15,11 +15,11 @@ from urllib.parse import urljoin
 
 import pytest
 
+from nomad_exporter.chores import Reloads
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.polling.store import Store
-from nomad_exporter.reloads import Reloads
 from nomad_exporter.server.http import Message, Request, request_response, text
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web import routes
