@@ -45,7 +45,7 @@ def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, m
     respond = responder(get_site, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)
     respond = with_prefix(respond, config.route_prefix)
-    respond = Guard(lambda: web.value).protect(respond)
+    respond = Guard(lambda: web.value).protect(respond) if config.web_config_file else respond
     paths = {config.route_prefix + route.path for route in routes}
     respond = with_metrics(respond, paths, get_site().self_metrics, time.monotonic)
     return Listener(

@@ -129,9 +129,7 @@ def _unknown_parts(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format:
         yield from _family_parts(_HEADERS[format][OMITTED_FAMILIES.name], [omitted])
 
 
-def _family_parts(header: bytes, chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the header and the sample lines of a family; nothing if there are no samples."""
+def _family_parts(header: bytes, chunks: Iterable[bytes]) -> tuple[bytes, ...]:
+    """Return the header and the sample lines of a family; nothing if there are no samples."""
     samples = b"".join(chunks)
-    if samples:
-        yield header
-        yield samples
+    return (header, samples) if samples else ()

@@ -6,12 +6,12 @@ This is the only module that imports prometheus_client.
 from __future__ import annotations
 
 import platform
+from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager
 from typing import Literal
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Metric
-from prometheus_client.core import CounterMetricFamily
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.gc_collector import GCCollector
 from prometheus_client.platform_collector import PlatformCollector
 from prometheus_client.process_collector import ProcessCollector
@@ -20,6 +20,9 @@ from prometheus_client.registry import Collector
 from nomad_exporter import __version__
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.family import Format, Header, format_header, format_samples
+
+PAGE_SECONDS = 1.0
+"""How long scrapes share the formatted metrics."""
 
 
 class SelfMetrics:
@@ -57,23 +60,11 @@ class SelfMetrics:
             "Time of the last successful configuration reload.",
             registry=self._registry,
         )
+        self._pages: dict[Format, tuple[Instant, bytes]] = {}
         self._failed_reloads: set[str] = set()
         process = self._registry if has_process else CollectorRegistry()
-        self._requests = Counter(
-            "nomad_exporter_http_requests",
-            "HTTP requests answered, by path and status code.",
-            ("path", "code"),
-            registry=process,
-        )
-        self._request_seconds = Counter(
-            "nomad_exporter_http_request_seconds",
-            "Time from each HTTP request to its response, as a sum.",
-            ("path",),
-            registry=process,
-        )
-        self._requests_in_flight = Gauge(
-            "nomad_exporter_http_requests_in_flight", "HTTP requests that are being answered.", registry=process
-        )
+        self.requests = Requests()
+        process.register(self.requests)
         ProcessCollector(registry=process)
         PlatformCollector(registry=process)
         GCCollector(registry=process)
@@ -94,19 +85,51 @@ class SelfMetrics:
         else:
             self._failed_reloads.add(file)
         self._reload_successful.set(not self._failed_reloads)
-
-    def track_request(self) -> AbstractContextManager[object]:
-        """Count an HTTP request as being answered within the block."""
-        return self._requests_in_flight.track_inprogress()
-
-    def count_request(self, path: str, code: int, seconds: float) -> None:
-        """Count an HTTP request that was answered after ``seconds``."""
-        self._requests.labels(path, str(code)).inc()
-        self._request_seconds.labels(path).inc(seconds)
+        self._pages = {}  # Scripts reload, and then scrape for the result.
 
     def page(self, format: Format) -> bytes:
         """Render all families, without the trailer of the format."""
         return b"".join(part for metric in self._registry.collect() for part in _family_parts(metric, format))
+
+    def recent_page(self, format: Format, now: Instant) -> bytes:
+        """Return a ``page`` that is less than ``PAGE_SECONDS`` old, and newer than the last reload."""
+        pages = self._pages  # A reload meanwhile replaces them, and so discards this page.
+        if format not in pages or now.since(pages[format][0]) >= PAGE_SECONDS:
+            pages[format] = now, self.page(format)
+        return pages[format][1]
+
+
+class Requests(Collector):
+    """The HTTP requests. Only the event loop counts them, so they need none of the locks of a ``Counter``."""
+
+    def __init__(self) -> None:
+        self.in_flight = 0
+        self._numbers: defaultdict[tuple[str, int], float] = defaultdict(float)
+        self._seconds: defaultdict[str, float] = defaultdict(float)
+
+    def count(self, path: str, code: int, seconds: float) -> None:
+        """Count a request that was answered after ``seconds``."""
+        self._numbers[path, code] += 1
+        self._seconds[path] += seconds
+
+    def collect(self) -> Iterator[Metric]:
+        numbers = CounterMetricFamily(
+            "nomad_exporter_http_requests", "HTTP requests answered, by path and status code.", labels=("path", "code")
+        )
+        seconds = CounterMetricFamily(
+            "nomad_exporter_http_request_seconds",
+            "Time from each HTTP request to its response, as a sum.",
+            labels=("path",),
+        )
+        # Copies: a scrape runs in another thread.
+        for (path, code), number in self._numbers.copy().items():
+            numbers.add_metric((path, str(code)), number)
+        for path, total in self._seconds.copy().items():
+            seconds.add_metric((path,), total)
+        yield from (numbers, seconds)
+        yield GaugeMetricFamily(
+            "nomad_exporter_http_requests_in_flight", "HTTP requests that are being answered.", float(self.in_flight)
+        )
 
 
 class _DroppedLines(Collector):

@@ -51,7 +51,7 @@ class Lane(Generic[T]):
 
         ``turn`` divides the calls of a client, which then take turns, too. Raises ClientLeft.
         """
-        call = self._next.setdefault(key, _Call(function, asyncio.get_running_loop().create_future()))
+        call = self._next[key] = self._next.get(key) or _Call(function, asyncio.get_running_loop().create_future())
         queue = self._queues.setdefault((request.client, turn), {})
         queue[key] = call
         self._worker = self._worker or asyncio.create_task(self._work())

@@ -49,14 +49,12 @@ _TONES = dict(zip(AgentState, Tone, strict=True))
 
 @dataclass(frozen=True, slots=True)
 class Evaluation:
-    """The verdicts about one agent, by question.
-
-    ``quorum_state`` is that of the agent's cluster; None if it is not known or the question was not evaluated.
-    """
+    """The verdicts about one agent, by question."""
 
     snapshot: Snapshot
     verdicts: Mapping[Question, Verdict]
     quorum_state: QuorumState | None = None
+    """That of the agent's cluster; None if it is not known, or if the quorum was not evaluated."""
 
     @property
     def state(self) -> AgentState:
@@ -94,9 +92,10 @@ def evaluate(
 
     All servers of the fleet are evidence for the quorum of their cluster.
     """
-    names = {snapshot.agent.name for snapshot in selected}
     # Only the quorum depends on other agents, so other questions do not iterate over the fleet.
-    servers = server_quorums(fleet, names, now, thresholds) if Question.QUORUM in questions else {}
+    servers: Mapping[str, ServerQuorum] = {}
+    if Question.QUORUM in questions:
+        servers = server_quorums(fleet, {snapshot.agent.name for snapshot in selected}, now, thresholds)
     return [
         evaluate_agent(snapshot, servers.get(snapshot.agent.name), now, thresholds, questions) for snapshot in selected
     ]

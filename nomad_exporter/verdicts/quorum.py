@@ -96,7 +96,7 @@ class QuorumState:
     others: tuple[QuorumState, ...] = ()
     """The states by the other voters that healthy servers report. A stop must be safe by each of the states."""
 
-    @property
+    @cached_property
     def voters_by_health(self) -> Mapping[VoterHealth, int]:
         """The number of voters by health. A voter that is neither lost nor proven healthy is unknown."""
         unhealthy = len(self.lost)
@@ -152,6 +152,8 @@ def build_quorum_state(cluster: Cluster, thresholds: Thresholds, has_unidentifie
         return None
     index = build_index(cluster, has_unidentified)
     state, others = _build(authoritative, cluster, index, thresholds), other_views(cluster, authoritative)
+    if not others:
+        return state
     if len(others) >= MAX_CONFIGURATIONS:
         return _contradict(state)
     return replace(state, others=tuple(_build(view, cluster, index, thresholds) for view in others))

@@ -64,6 +64,13 @@ def build_report(
 ) -> Report:
     """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one."""
     name, verdict = evaluation.snapshot.agent.name, verdict or evaluation.verdicts[Question(question)]
+    snapshot = evaluation.snapshot
+    failure = snapshot[HEALTH].failure or snapshot[SELF].failure
+    described = (
+        describe(failure)
+        if failure and verdict.reason in (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
+        else ""
+    )
     return Report(
         name,
         verdict,
@@ -71,7 +78,7 @@ def build_report(
         labels={"agent": name},
         details=details(evaluation, question),
         ages=ages(evaluation, question, now),
-        failure=_failure(evaluation, verdict.reason),
+        failure=described,
     )
 
 
@@ -91,13 +98,6 @@ def build_cluster_report(
         labels={"nomad_cluster": cluster.name, "nomad_region": cluster.region, "state": status},
         details=_known(_voter_details(cluster.quorum)),
     )
-
-
-def _failure(evaluation: Evaluation, reason: VerdictReason) -> str:
-    """Describe the failed poll that caused a verdict; return an empty text if a poll did not cause it."""
-    snapshot = evaluation.snapshot
-    failure = snapshot[HEALTH].failure or snapshot[SELF].failure
-    return describe(failure) if failure and reason in (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR) else ""
 
 
 # The values behind a verdict.
@@ -179,10 +179,12 @@ _DETAILS: Mapping[str, Callable[[Evaluation], Mapping[str, Detail | None]]] = {
 def ages(evaluation: Evaluation, question: str, now: Instant) -> Mapping[str, float]:
     """Return the age in seconds of the newest ``poll`` and of the newest answer of each source of the verdict."""
     snapshot = evaluation.snapshot
-    # The live verdict depends on polls, whether or not they are answered.
-    answered = {source.name: snapshot[source].answered for source in SOURCES if question in source.verdicts}
-    instants = {"poll": snapshot.last_poll_ended, **answered}
-    return {name: now.since(instant) for name, instant in instants.items() if instant}
+    found = {"poll": now.since(snapshot.last_poll_ended)} if snapshot.last_poll_ended else {}
+    # The live verdict has no source: it depends on polls, whether or not they are answered.
+    for source in SOURCES:
+        if question in source.verdicts and (answered := snapshot[source].answered):
+            found[source.name] = now.since(answered)
+    return found
 
 
 def age(evaluation: Evaluation, question: Question, now: Instant) -> float | None:

@@ -6,7 +6,6 @@ once from the store, with the age of the answer, and with 503 if the health is u
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -36,6 +35,7 @@ from nomad_exporter.web.site import (
 
 MAX_FAILING = 20
 """Maximum number of agents in the list ``failing``."""
+
 
 _TRUE = dict.fromkeys(("", "1", "t", "T", "TRUE", "true", "True"), True)
 _FALSE = dict.fromkeys(("0", "f", "F", "FALSE", "false", "False"), False)
@@ -119,9 +119,8 @@ def _with_age(response: Response, state: SourceState[Health], now: Instant) -> R
 # Verdicts.
 
 
-def verdict(site: Site, request: Request, now: Instant) -> Response:
+def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
     """Return 200 if the verdict about every selected agent is ok, else 503; the body is a report as JSON."""
-    question = Question(request.path.rpartition("/")[2])
     evaluations = evaluate_agents(site, select_agents(site, request), now, [question])
     return _verdict_response(question, _report(evaluations, question, now), evaluations, now)
 
@@ -135,7 +134,7 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     if names and agents:
         raise HTTPError(400, "select agents with ?agent=NAME or clusters with ?cluster=NAME, not both")
     if agents or (site.store.size == 1 and not names):
-        return verdict(site, request, now)
+        return verdict(Question.QUORUM, site, request, now)
     require_clusters(site, names)
     evaluations = evaluate_agents(site, site.store.entries(), now, [Question.QUORUM])
     selected = [each for each in evaluations if not names or each.snapshot.agent.cluster in names]
@@ -148,8 +147,7 @@ def _verdict_response(
     question: Question, report: Mapping[str, Any], evaluations: Iterable[Evaluation], now: Instant
 ) -> Response:
     """Return the response with a report, and with the age of the oldest of the ``evaluations`` that it rests on."""
-    # json.dumps has a fast encoder, but not for an indent.
-    compact = json.dumps({"verdict": question, **report}, ensure_ascii=False).encode()
+    compact = msgspec.json.encode({"verdict": question, **report})
     ages = [each for evaluation in evaluations if (each := age(evaluation, question, now)) is not None]
     headers = {"Age": str(max(0, int(max(ages))))} if ages else {}
     return Response(200 if report["ok"] else 503, msgspec.json.format(compact, indent=2) + b"\n", JSON, headers)
@@ -158,7 +156,7 @@ def _verdict_response(
 def _report(evaluations: Sequence[Evaluation], question: Question, now: Instant) -> Mapping[str, Any]:
     """Return the report on one agent; on several, a summary and the reports on the first failing agents."""
     if len(evaluations) == 1:
-        return to_dict(build_report(evaluations[0], question, now))
+        return to_dict(build_report(evaluations[0], question, now, evaluations[0].verdicts[question]))
     failing = [evaluation for evaluation in evaluations if not evaluation.verdicts[question].ok]
     reports = [build_report(evaluation, question, now) for evaluation in failing[:MAX_FAILING]]
     summary = summarize(question, len(evaluations), len(evaluations) - len(failing), reports)

@@ -59,12 +59,13 @@ def with_metrics(respond: Respond, paths: Collection[str], metrics: SelfMetrics,
 
     async def respond_and_count(request: Request) -> Response:
         began, code = clock(), 500  # The response to an exception.
+        metrics.requests.in_flight += 1
         try:
-            with metrics.track_request():
-                response = await respond(request)
+            response = await respond(request)
             code = response.status_code
         finally:
-            metrics.count_request(request.path if request.path in paths else "other", code, clock() - began)
+            metrics.requests.in_flight -= 1
+            metrics.requests.count(request.path if request.path in paths else "other", code, clock() - began)
         return response
 
     return respond_and_count

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response, text
 from nomad_exporter.server.lanes import Lane
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.health import bridge, quorum, verdict
 from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.scrape import scrape, scrape_key
@@ -81,9 +82,18 @@ _verdict = partial(Route, per_agent=True, is_probe=True, lane=VERDICTS)
 
 _LINKED = (
     Route(path="/health", handler=bridge, summary=_BRIDGE, per_agent=True, is_probe=True),
-    _verdict(path="/health/live", handler=verdict, summary="the verdict live", takes_long=selects_several),
     _verdict(
-        path="/health/ready", handler=verdict, summary="the verdict ready", strict=True, takes_long=selects_several
+        path="/health/live",
+        handler=partial(verdict, Question.LIVE),
+        summary="the verdict live",
+        takes_long=selects_several,
+    ),
+    _verdict(
+        path="/health/ready",
+        handler=partial(verdict, Question.READY),
+        summary="the verdict ready",
+        strict=True,
+        takes_long=selects_several,
     ),
     _verdict(
         path="/health/quorum",
@@ -153,18 +163,18 @@ PROBE_ROUTES = tuple(route for route in ROUTES if route.is_probe)
 
 def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route] = ROUTES) -> Respond:
     """Return what responds to requests; it calls ``get_site`` for each response, as a reload replaces the site."""
-    lanes = defaultdict[str, Lane[Made]](Lane)
+    lanes, by_path = defaultdict[str, Lane[Made]](Lane), {route.path: route for route in routes}
 
     async def respond(request: Request) -> Response:
         try:
-            route = _route(request, routes)
+            route = _route(request, by_path)
             make = partial(_make, route.handler, get_site, request, clock)
             if route.lane and route.takes_long(get_site(), request):
                 # On the event loop, it would delay health probes.
                 made = await lanes[route.lane].run(request, route.key(request), make, turn="agent" in request.query)
             else:
                 made = make()
-            return await made if isinstance(made, Awaitable) else made
+            return made if isinstance(made, Response) else await made
         except HTTPError as error:
             return error.to_response()
 
@@ -180,18 +190,17 @@ def _make(handler: Handler, get_site: Callable[[], Site], request: Request, cloc
         return error.to_response()
 
 
-def _route(request: Request, routes: Sequence[Route]) -> Route:
+def _route(request: Request, routes: Mapping[str, Route]) -> Route:
     """Return the route of a request. Raises HTTPError if there is none, or if it does not allow the request."""
-    route = next((route for route in routes if route.path == request.path), None)
+    route = routes.get(request.path)
     if route is None:
-        raise HTTPError(404, f"not found; paths: {', '.join(route.path for route in routes)}")
+        raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
     if request.method not in route.methods:
         raise HTTPError(405, "method not allowed", {"Allow": ", ".join(route.methods)})
     parameters = request.query.count("&") + 1
     if parameters > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {parameters})")
-    if route.strict and (
-        mistaken := next((name for name in request.query_params if name != "agent" and name.lower() in SELECTORS), None)
-    ):
-        raise HTTPError(400, f"unknown parameter {mistaken!r}; select agents with ?agent=NAME")
+    mistaken = [name for name in request.query_params if name != "agent" and name.lower() in SELECTORS]
+    if route.strict and mistaken:
+        raise HTTPError(400, f"unknown parameter {mistaken[0]!r}; select agents with ?agent=NAME")
     return route

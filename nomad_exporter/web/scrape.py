@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gzip
 from collections.abc import Hashable, Iterator
-from dataclasses import replace
+from functools import lru_cache
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.family import Format
@@ -24,10 +24,13 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     is_whole = not request.query_params.get("agent")
     clusters = [each for each in evaluate_clusters(site, evaluations, now) if each.is_polled] if is_whole else []
     agents = render_page(entries, evaluations, clusters, now, site.thresholds.max_age, preferred)
-    exporter = site.self_metrics.page(preferred) if is_whole else b""
+    exporter = site.self_metrics.recent_page(preferred, now) if is_whole else b""
     body = b"".join((agents, exporter, preferred.trailer))
-    response = Response(200, body, preferred.value, {"Vary": "Accept, Accept-Encoding"})
-    return _compressed(response) if accepts_gzip(request.headers.get("accept-encoding", "")) else response
+    headers = {"Vary": "Accept, Accept-Encoding"}
+    if accepts_gzip(request.headers.get("accept-encoding", "")):
+        # Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9.
+        body, headers["Content-Encoding"] = gzip.compress(body, compresslevel=1, mtime=0), "gzip"
+    return Response(200, body, preferred.value, headers)
 
 
 def scrape_key(request: Request) -> Hashable:
@@ -36,12 +39,7 @@ def scrape_key(request: Request) -> Hashable:
     return (*request.query_params.get("agent", []), preferred_format(request.headers.get("accept", "")), has_gzip)
 
 
-def _compressed(response: Response) -> Response:
-    # Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9.
-    body = gzip.compress(response.body, compresslevel=1, mtime=0)
-    return replace(response, body=body).with_header("Content-Encoding", "gzip")
-
-
+@lru_cache(16)  # A scraper always sends the same header.
 def preferred_format(accept: str) -> Format:
     """Return OpenMetrics 1.0.0 if the ``Accept`` header ranks it at least as high as text 0.0.4, else text."""
     openmetrics, plain = 0.0, 0.0
@@ -53,6 +51,7 @@ def preferred_format(accept: str) -> Format:
     return Format.OPENMETRICS if openmetrics > 0 and openmetrics >= plain else Format.TEXT
 
 
+@lru_cache(16)
 def accepts_gzip(accept_encoding: str) -> bool:
     """Return whether the ``Accept-Encoding`` header allows gzip."""
     qualities = {kind: quality for kind, _, quality in _preferences(accept_encoding)}

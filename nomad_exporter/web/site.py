@@ -26,20 +26,18 @@ class ReloadError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """The data that the pages are built from.
-
-    ``reload`` requests a reload of the configuration, which may end with ReloadError; it is None if reloading over HTTP
-    is disabled. ``recent_changes`` returns the newest lines of the log of changes, the oldest first. ``known`` returns
-    what the log of changes knows of all agents and clusters, with their timelines.
-    """
+    """The data that the pages are built from."""
 
     store: Store[Rendered]
     self_metrics: SelfMetrics
     thresholds: Thresholds
     _: KW_ONLY
     reload: Callable[[], Future[None]] | None = None
+    """Requests a reload, which may end with ReloadError; None if reloading over HTTP is disabled."""
     recent_changes: Callable[[], Sequence[DatedLine]] = tuple
+    """Returns the newest lines of the log of changes, the oldest first."""
     known: Callable[[], FleetState] = FleetState
+    """Returns what the log of changes knows of all agents and clusters, with their timelines."""
 
     def is_polling(self, now: Instant) -> bool:
         """Return whether polls start or end as often as they are due; their outcome does not matter."""
@@ -60,27 +58,27 @@ def page_key(request: Request) -> Hashable:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Route:
-    """A path and its handler; ``summary`` is a phrase for the table of paths in the documents.
-
-    A route that is ``strict`` refuses a query that tries to select an agent without ``agent``: its response would be
-    about all agents. The status page links a route with a ``title`` once, and a route that is ``per_agent`` for each
-    agent. The addresses for probes serve only routes that are ``is_probe``.
-
-    With many agents, the responses of a route with a ``lane`` take long. They are made in that lane, except for those
-    requests for which ``takes_long`` returns False. Requests with equal results of ``key`` can share a response.
-    """
+    """A path and its handler."""
 
     path: str
     handler: Handler
     summary: str
+    """A phrase for the table of paths in the documents."""
     methods: tuple[str, ...] = ("GET", "HEAD")
     strict: bool = False
+    """Whether to refuse a query that tries to select an agent by another parameter than ``agent``."""
     title: str = ""
+    """The text of a link on the status page."""
     per_agent: bool = False
+    """Whether the status page links the route for each agent."""
     is_probe: bool = False
+    """Whether the addresses for probes serve the route."""
     lane: str = ""
+    """The lane in which responses are made, if they take long with many agents."""
     takes_long: Callable[[Site, Request], bool] = lambda *_: True
+    """Returns False for a request that needs no lane."""
     key: Callable[[Request], Hashable] = page_key
+    """Requests with equal keys can share a response."""
 
 
 def has_several(site: Site, _: Request) -> bool:
@@ -97,11 +95,13 @@ def selects_several(site: Site, request: Request) -> bool:
 def select_agents(site: Site, request: Request) -> Entries:
     """Return the agents that the request names, each once, or else all. Raises HTTPError for an unknown agent."""
     names = dict.fromkeys(request.query_params.get("agent", []))
+    if not names:
+        return site.store.entries()
     named = {name: site.store.get(name) for name in names}
     unknown = [name for name, entry in named.items() if entry is None]
     if unknown:
         raise HTTPError(404, f"unknown agent {unknown[0]!r} (known: {_names(site)})")
-    return tuple(entry for entry in named.values() if entry) if names else site.store.entries()
+    return tuple(entry for entry in named.values() if entry)
 
 
 def select_agent(site: Site, request: Request) -> Entry[Rendered]:
@@ -125,7 +125,7 @@ def evaluate_agents(
     site: Site, entries: Entries, now: Instant, questions: Collection[Question] = tuple(Question)
 ) -> list[Evaluation]:
     """Return the verdicts about the agents of ``entries``, in their order; all monitored servers provide evidence."""
-    fleet = (entry.snapshot for entry in site.store.entries())
+    fleet = [entry.snapshot for entry in site.store.entries()] if Question.QUORUM in questions else ()
     return evaluate(fleet, [entry.snapshot for entry in entries], now, site.thresholds, questions)
 
 

@@ -13,6 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families as read_text
 from nomad_exporter import __version__
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from tests.support.answers import START
 
 
 def read(self_metrics: SelfMetrics, format: Format) -> dict[str, Metric]:
@@ -84,8 +85,25 @@ def test_both_formats_have_the_same_families() -> None:
 
 def test_metrics_of_the_process_can_be_left_out() -> None:
     metrics = SelfMetrics(has_process=False)
-    metrics.count_request("/", 200, 1.0)
+    metrics.requests.count("/", 200, 1.0)
     names = set(read(metrics, Format.TEXT))
 
     assert "nomad_exporter_build_info" in names
     assert not [name for name in names if name.startswith(("process_", "python_", "nomad_exporter_http_"))]
+
+
+def test_scrapes_share_the_page_for_a_second():
+    metrics = SelfMetrics()
+    first = metrics.recent_page(Format.TEXT, START)
+    metrics.count_clock_step()
+
+    assert metrics.recent_page(Format.TEXT, START + 0.9) == first
+    assert b"clock_steps_total 1" in metrics.recent_page(Format.TEXT, START + 1.0)
+
+
+def test_result_of_a_reload_is_on_the_next_page():
+    metrics = SelfMetrics()
+    metrics.recent_page(Format.TEXT, START)
+    metrics.record_reload("configuration", START)
+
+    assert b"last_reload_successful 1" in metrics.recent_page(Format.TEXT, START)

@@ -333,4 +333,4 @@ def test_thresholds_of_the_site_are_used() -> None:
 def test_path_returns_the_page() -> None:
     site = site_of(FixedStore(HEALTHY.values()), THRESHOLDS)
 
-    assert verdict(site, get("/health/live"), AT) == response("/health/live", HEALTHY.values())
+    assert verdict(Question.LIVE, site, get("/health/live"), AT) == response("/health/live", HEALTHY.values())

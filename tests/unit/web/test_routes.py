@@ -15,7 +15,7 @@ from urllib.parse import urljoin
 
 import pytest
 
-from nomad_exporter.chores import Reloads
+from nomad_exporter.chores import Chore
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
@@ -165,7 +165,7 @@ def site_with_reload(error: str = "") -> tuple[Site, list[str]]:
         if error:
             raise ReloadError(error)
 
-    return replace(SITE, reload=Reloads(reload).request), reloads
+    return replace(SITE, reload=Chore("reload", reload).request), reloads
 
 
 def test_post_reloads_if_enabled() -> None:
