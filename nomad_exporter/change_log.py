@@ -159,11 +159,12 @@ class LineLimits:
         ended = {key: window for key, window in self._windows.items() if now - window.began >= WINDOW_SECONDS}
         for key in ended:
             del self._windows[key]
-        return [_omission(*key, window.omitted) for key, window in ended.items() if window.omitted]
-
-
-def _omission(subject: str, event: str, number: int) -> Line:
-    return Line(EVENTS[Event.TRUNCATED], {"event": Event.TRUNCATED, "of": event, "changes": str(number)}, subject)
+        kind = Event.TRUNCATED
+        return [
+            Line(EVENTS[kind], {"event": kind, "of": event, "changes": str(window.omitted)}, subject)
+            for (subject, event), window in ended.items()
+            if window.omitted
+        ]
 
 
 @dataclass(slots=True)

@@ -10,14 +10,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Instant:
-    """A moment on the wall clock and on the monotonic clock, both in seconds.
-
-    ``wall`` is Unix time, for people and for Prometheus; the wall clock can be set. ``monotonic`` is for ages and
-    deadlines; the monotonic clock is never set.
-    """
+    """A moment on the wall clock and on the monotonic clock, both in seconds."""
 
     wall: float
+    """Unix time, for people and for Prometheus. This clock can be set."""
     monotonic: float
+    """For ages and deadlines. This clock is never set."""
 
     def __add__(self, seconds: float) -> Instant:
         return Instant(self.wall + seconds, self.monotonic + seconds)

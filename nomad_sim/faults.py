@@ -24,21 +24,20 @@ class ConflictError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """A fault or its repair: the function that applies the fault, and the agents to which it can be applied.
-
-    ``effect`` is a phrase for people, ``repair`` the fault that ends this one. ``server_only``, ``client_only``,
-    ``acl_only`` and ``tls_only`` restrict the fault to servers, to clients, to agents with ACLs and to agents that
-    serve HTTPS.
-    """
+    """A fault or its repair: the function that applies the fault, and the agents to which it can be applied."""
 
     apply: Callable[[ClusterServer, str], Awaitable[None]]
     effect: str
+    """A phrase for people."""
     repair: str = ""
+    """The fault that ends this one."""
     states: frozenset[State] = field(default_factory=lambda: frozenset(State))
     server_only: bool = False
     client_only: bool = False
     acl_only: bool = False
+    """Whether the fault needs an agent with ACLs."""
     tls_only: bool = False
+    """Whether the fault needs an agent that serves HTTPS."""
 
 
 def _cluster_method(inject: Callable[[Cluster, str], None]) -> Callable[[ClusterServer, str], Awaitable[None]]:

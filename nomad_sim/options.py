@@ -12,13 +12,10 @@ MAX_AGENTS = 1000
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """The cluster, the ports, and the programs beside the cluster.
-
-    ``servers`` and ``clients`` are per region. ``port`` is the first agent's; port 0 is any free port. ``interval`` is
-    the exporter's poll interval in seconds. ``pace`` is the speed relative to Nomad. ``incident`` runs at the start.
-    """
+    """The cluster, the ports, and the programs beside the cluster."""
 
     servers: int = 3
+    """In each region, as are the ``clients``."""
     clients: int = 2
     regions: int = 1
     version: Version = NEWEST
@@ -29,16 +26,20 @@ class Options:
     encrypted: bool = True
     """Whether gossip is encrypted."""
     pace: float = 1.0
+    """The speed relative to Nomad."""
     interval: float = 1.0
+    """The exporter's poll interval, in seconds."""
     seed: int = 1
     host: str = "127.0.0.1"
     port: int = 14646
+    """That of the first agent; 0 is any free port."""
     control_port: int = 14640
     exporter: bool = True
     exporter_port: int = 9441
     prometheus: bool = False
     prometheus_port: int = 9090
     incident: str = ""
+    """Runs at the start."""
 
     @property
     def agents(self) -> int:

@@ -33,11 +33,7 @@ NO_REFRESH = "?refresh=off"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class View:
-    """The data of the page. Each incident is paired with the requirements that the cluster does not meet.
-
-    ``observations`` are what the exporter is expected to show after the last step. ``exporter`` is the URL of the
-    exporter, empty without one. ``notice`` is the error of the last request.
-    """
+    """The data of the page. Each incident is paired with the requirements that the cluster does not meet."""
 
     agents: Sequence[Agent]
     partitioned: frozenset[str] = frozenset()
@@ -45,8 +41,11 @@ class View:
     progress: Progress | None = None
     is_running: bool = False
     observations: Sequence[Observation] = ()
+    """What the exporter is expected to show after the last step."""
     exporter: str = ""
+    """The URL of the exporter; empty without one."""
     notice: str = ""
+    """The error of the last request."""
     has_refresh: bool = True
 
     def faults(self, agent: Agent) -> list[str]:

@@ -20,16 +20,14 @@ class Tls:
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """The setup of one agent.
-
-    The agent listens on ``host`` and the port ``http``. The ports ``rpc`` and ``serf`` are only advertised.
-    """
+    """The setup of one agent."""
 
     name: str
     id: str
     """A UUID: the Raft ID of a server, the node ID of a client."""
     host: str = "127.0.0.1"
     http: int = 4646
+    """The port on which the agent listens; ``rpc`` and ``serf`` are only advertised."""
     rpc: int = 4647
     serf: int = 4648
     server: bool = True

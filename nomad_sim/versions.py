@@ -8,14 +8,12 @@ from dataclasses import dataclass, replace
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """One version of Nomad, with the differences that an agent's responses show.
-
-    ``series`` is the version on the command line (``1.10``), ``build`` the version that the agent reports. Every other
-    field is a difference between the versions; its default applies to the newest.
-    """
+    """One version of Nomad, with the differences that its responses show; each default applies to the newest."""
 
     series: str
+    """The version on the command line, such as ``1.10``."""
     build: str
+    """The version that the agent reports."""
     go: str
     """The version of Go in ``stats.runtime.version``."""
     raft_protocol: int = 3

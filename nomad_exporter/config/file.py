@@ -57,15 +57,14 @@ ROLES = {"server": {Role.SERVER}, "client": {Role.CLIENT}, "both": set(Role)}
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """The content of a configuration file.
-
-    ``settings`` and ``nodes`` hold the value and the node of each setting, by field of ``Settings``. ``agents`` is None
-    if the file lists no agents.
-    """
+    """The content of a configuration file."""
 
     settings: Mapping[str, Any] = field(default_factory=dict)
+    """The value of each setting, by field of ``Settings``."""
     nodes: Mapping[str, Node] = field(default_factory=dict)
+    """Where each of these values is in the file."""
     agents: tuple[AgentEntries, ...] | None = None
+    """None if the file lists no agents."""
 
     @property
     def keys(self) -> frozenset[str]:

@@ -40,19 +40,18 @@ _NO_NODE_NAME = "agent did not report its node name, using the name of this host
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RawSettings:
-    """The settings of a command line and its environment, before the configuration file is read.
-
-    ``values`` are the parsed values by field. ``flags`` are the fields set on the command line; ``defaults`` are the
-    fields set neither there nor in the environment. Secrets are in ``environment`` only. ``file_origin`` is the flag or
-    the variable that names the file.
-    """
+    """The settings of a command line and its environment, before the configuration file is read."""
 
     values: Mapping[str, Any]
+    """The parsed values by field, without secrets."""
     flags: frozenset[str]
+    """The fields that are set on the command line."""
     defaults: frozenset[str]
+    """The fields that are set neither there nor in the environment."""
     environment: Mapping[str, str]
     file: Path | None = None
     file_origin: str = FILE_FLAG
+    """The flag or the variable that names the file."""
 
     def origins(self, field: str) -> list[str]:
         """Return the flag, or else the variables, that set ``field``; the first one counts."""

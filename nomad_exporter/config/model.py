@@ -19,10 +19,7 @@ from nomad_exporter.verdicts.verdict import Thresholds
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerConfig:
-    """Where and how the pages are served; the names are those of the settings. A change requires a restart.
-
-    ``route_prefix`` is empty if there is none.
-    """
+    """Where and how the pages are served; the names are those of the settings. A change requires a restart."""
 
     listen: tuple[Listen, ...]
     probe_listen: tuple[Listen, ...]
@@ -32,30 +29,26 @@ class ServerConfig:
     web_config_file: Path | None
     telemetry_path: str
     route_prefix: str
+    """Empty if there is none."""
     max_requests: int
     disable_exporter_metrics: bool
 
 
 @dataclass(frozen=True, slots=True)
 class PollConfig:
-    """Intervals, timeout and maximum age of polls, in seconds.
-
-    ``client_health_interval`` is the health interval of agents that are clients only; None means that of all others.
-    """
+    """Intervals, timeout and maximum age of polls, in seconds."""
 
     interval: float
     health_interval: float
     timeout: float
     max_age: float
     client_health_interval: float | None = None
+    """The health interval of agents that are only clients; None if it is that of all others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
-    """The configuration of an exporter.
-
-    ``warnings`` are lines for the log. ``file`` is the file that was read, if any, and ``keys`` what the file sets.
-    """
+    """The configuration of an exporter."""
 
     agents: tuple[Agent, ...]
     poll: PollConfig
@@ -65,8 +58,11 @@ class Config:
     log_level: str
     log_format: str
     warnings: tuple[str, ...] = ()
+    """Lines for the log."""
     file: Path | None = None
+    """The file that was read."""
     keys: frozenset[str] = frozenset()
+    """What the file sets."""
 
 
 def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = ()) -> Config:
@@ -198,7 +194,18 @@ def _interval_field(settings: Settings, seconds: float) -> str:
 
 def limit_requests(poll: PollConfig, agents: Iterable[Agent], settings: Settings) -> tuple[PollConfig, tuple[str, ...]]:
     """Return ``poll`` with intervals that are long enough for the maximum of requests, and a warning if they differ."""
-    factor = _stretch_factor(requests_per_second(agents, poll, autopilot=settings.autopilot), settings)
+    # Rounded up to tenths.
+    factor = (
+        math.ceil(
+            round(
+                10
+                * requests_per_second(agents, poll, autopilot=settings.autopilot)
+                / (settings.max_requests_per_second or math.inf),
+                3,
+            )
+        )
+        / 10
+    )
     if factor <= 1:
         return poll, ()
     limit = f"{SETTINGS['max_requests_per_second'].name} is {settings.max_requests_per_second}"
@@ -215,8 +222,3 @@ def requests_per_second(agents: Iterable[Agent], poll: PollConfig, *, autopilot:
     # once more after its leader. One server of each region is also polled for its nodes, which hardly counts.
     server = (3 + autopilot) / poll.interval + 2 / poll.health_interval
     return sum(client if agent.roles == {Role.CLIENT} else server for agent in agents)
-
-
-def _stretch_factor(requests: float, settings: Settings) -> float:
-    """Return how many times as long the intervals must be for the maximum of requests, rounded up to tenths."""
-    return math.ceil(round(10 * requests / (settings.max_requests_per_second or math.inf), 3)) / 10

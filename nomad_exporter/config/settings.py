@@ -36,24 +36,24 @@ HOLD_SECRETS = frozenset({"FILE", "DIR", "URL"})
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Setting:
-    """One setting.
-
-    ``name`` is dotted, such as ``poll.interval``. ``nomad`` are Nomad's own variables for the setting. A ``switch``
-    takes no value. The value of a setting that can ``repeat`` is a tuple. The command ``check`` has no flag for a
-    setting that is not ``in_check``, because the setting has no effect on a single poll.
-    """
+    """One setting."""
 
     name: str
+    """Dotted, such as ``poll.interval``."""
     help: str
     parse: Callable[[str], Any]
     metavar: str = ""
     default: str | None = None
     nomad: tuple[str, ...] = ()
+    """Nomad's own variables for the setting."""
     # A secret has no flag and no variable but Nomad's: every user of a machine can read the arguments of a process.
     secret: bool = False
     switch: bool = False
+    """Whether the flag takes no value."""
     repeat: bool = False
+    """Whether the flag can be repeated; the value is then a tuple."""
     in_check: bool = True
+    """Whether the setting affects a single poll, so that ``check`` has a flag for it."""
 
     @property
     def can_hold_secret(self) -> bool:

@@ -30,14 +30,11 @@ def variable_warnings(environment: Mapping[str, str]) -> Iterator[str]:
             name.endswith("_PORT") and "://" in value
         )
         if name.startswith(PREFIX) and _MEANT.get(name) != name and not is_of_service:
-            yield f"{name} is ignored: unknown variable{_meant(name)}"
-
-
-def _meant(name: str) -> str:
-    # Without the common prefix, which would make all names similar.
-    known = {other.removeprefix(PREFIX): variable for other, variable in _MEANT.items()}
-    found = get_close_matches(name.removeprefix(PREFIX), known, 1, 0.7)
-    return f", did you mean {known[found[0]]}?" if found else ""
+            # Without the common prefix, which would make all names similar.
+            known = {other.removeprefix(PREFIX): variable for other, variable in _MEANT.items()}
+            found = get_close_matches(name.removeprefix(PREFIX), known, 1, 0.7)
+            hint = f", did you mean {known[found[0]]}?" if found else ""
+            yield f"{name} is ignored: unknown variable{hint}"
 
 
 def default_agent_warnings(settings: Settings, origins: Callable[[str], list[str]]) -> Iterator[str]:

@@ -43,20 +43,19 @@ class Header:
 
 @dataclass(frozen=True)
 class Family(Generic[T]):
-    """A metric family of the catalogue.
-
-    ``samples`` is a pure function of a subject, such as an answer or the state of a source. ``labels`` are the names of
-    the labels beside those of the agent. ``origin`` names the source of the values, for HELP and the documentation.
-    ``lifetime`` limits how long the samples of an answer are exported.
-    """
+    """A metric family of the catalogue."""
 
     name: str
     help: str
     origin: str
+    """The source of the values, for HELP and the documentation."""
     samples: Callable[[T], Samples]
+    """A pure function of a subject, such as an answer or the state of a source."""
     labels: tuple[str, ...] = ()
+    """The names of the labels beside those of the agent."""
     type: Literal["gauge", "counter"] = "gauge"
     lifetime: Lifetime = Lifetime.MAX_AGE
+    """How long the samples of an answer are exported."""
 
     @cached_property
     def header(self) -> Header:

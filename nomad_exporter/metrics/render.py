@@ -76,34 +76,32 @@ _NEW_NODE_BUDGET: Budget[tuple[str, ...]] = Budget(NODES_PER_HOUR, 3600.0)
 
 
 class RenderedAnswer(Struct, frozen=True):
-    """The rendered sample lines of one answer: the chunks of its families, and the chunk of what was ``omitted``.
-
-    ``unknown`` holds header and chunk of each unknown stat, by the name of the family.
-    """
+    """The rendered sample lines of one answer: the chunks of its families, and the chunk of what was ``omitted``."""
 
     chunks: Chunks
     omitted: bytes
     unknown: Mapping[str, tuple[Header, bytes]] = {}
+    """Header and chunk of each unknown stat, by the name of its family."""
 
 
 class Rendered(Struct, frozen=True):
-    """The rendered sample lines of the ``snapshot`` of one agent.
-
-    ``labels`` are the formatted labels of every line; ``agent`` is the chunk of its configuration. ``polls`` holds the
-    chunks of each source, ``history`` those of the transitions. ``series`` is the budget of the names and label values
-    of the series of ``answers``. ``nodes`` holds the chunks of each node of the region, if the agent is the server that
-    was polled for them, and ``node_labels`` is the budget of their labels.
-    """
+    """The rendered sample lines of the ``snapshot`` of one agent."""
 
     snapshot: Snapshot
     labels: str
+    """The formatted labels of every line."""
     agent: bytes
+    """The chunk of its configuration."""
     polls: Mapping[Source[Any], Chunks]
     history: Chunks
+    """The chunks of its transitions."""
     answers: Mapping[Source[Any], RenderedAnswer] = {}
     series: Budget[SeriesKey] = _NEW_BUDGET
+    """The budget of the names and label values in ``answers``."""
     nodes: Mapping[Node, Chunks] = {}
+    """The chunks of each node of the region, if this server was polled for them."""
     node_labels: Budget[tuple[str, ...]] = _NEW_NODE_BUDGET
+    """The budget of the labels in ``nodes``."""
 
 
 def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None) -> Rendered:
@@ -144,7 +142,11 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     snapshot, labels = rendered.snapshot, rendered.labels
     answer: Any = snapshot[source].answer
     samples = [(family, unique_samples(family, answer)) for family in ANSWERS[source]]
-    stats = _unknown_stats(answer, snapshot) if isinstance(answer, AgentSelf) else {}
+    stats = (
+        {header.name: (header, value) for header, value in unknown(answer, snapshot.kinds) if header.name not in NAMES}
+        if isinstance(answer, AgentSelf)
+        else {}
+    )
     keys: list[SeriesKey] = [(family.name, values) for family, unique in samples if family.labels for values in unique]
     keys += [(name, ()) for name in stats]
     series = rendered.series.admit(keys, snapshot[source].answered or _NEVER)
@@ -188,13 +190,6 @@ def _render_admitted(
     if refused:  # Seldom: most agents stay far below the limit.
         admitted = {values: value for values, value in samples.items() if (family.name, values) not in refused}
     return format_samples(family.name, family.labels, admitted.items(), labels)
-
-
-def _unknown_stats(answer: AgentSelf, snapshot: Snapshot) -> dict[str, tuple[Header, Number]]:
-    """Return the unknown stats of an answer by name of the family, except those with the name of a known family."""
-    return {
-        header.name: (header, value) for header, value in unknown(answer, snapshot.kinds) if header.name not in NAMES
-    }
 
 
 def agent_labels(agent: Agent) -> str:

@@ -75,12 +75,10 @@ class Address:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tls:
-    """TLS settings for one agent, with the meaning that they have for Nomad's own client.
-
-    ``ca_file`` takes precedence over ``ca_path``. Without either, the system's root certificates are trusted.
-    """
+    """TLS settings for one agent, with the meaning that they have for Nomad's own client."""
 
     ca_file: Path | None = None
+    """Takes precedence over ``ca_path``. Without either, the system's root certificates are trusted."""
     ca_path: Path | None = None
     cert_file: Path | None = None
     key_file: Path | None = None
@@ -90,15 +88,13 @@ class Tls:
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """The credentials that the exporter sends to one agent.
-
-    ``token_file`` takes precedence over ``token`` and is read again for every request. ``basic_auth`` is
-    ``user:password``, for a proxy in front of the agent.
-    """
+    """The credentials that the exporter sends to one agent."""
 
     token: Secret | None = None
     token_file: Path | None = None
+    """Takes precedence over ``token``, and is read again while the exporter runs."""
     basic_auth: Secret | None = None
+    """``user:password``, for a proxy in front of the agent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,23 +107,22 @@ class Proxy:
 
 @dataclass(frozen=True, slots=True)
 class Agent:
-    """A monitored Nomad agent.
-
-    ``name`` and ``cluster`` are the labels ``agent`` and ``nomad_cluster`` of every series about the agent. ``labels``
-    are pairs of name and value, exported on ``nomad_exporter_agent_info`` for joins. ``roles`` and ``region`` are what
-    the configuration says of an agent that never answered; empty if it says nothing. The agent is polled through
-    ``proxy``, if any.
-    """
+    """A monitored Nomad agent."""
 
     name: str
+    """The label ``agent``."""
     address: Address
     credentials: Credentials = Credentials()
     tls: Tls = Tls()
     cluster: str = DEFAULT_CLUSTER
+    """The label ``nomad_cluster``."""
     labels: tuple[tuple[str, str], ...] = ()
+    """Names and values that ``nomad_exporter_agent_info`` exports for joins."""
     _: KW_ONLY
     roles: frozenset[Role] = frozenset()
+    """The configured roles, which count until the agent answers."""
     region: str = ""
+    """The configured region, likewise."""
     proxy: Proxy | None = None
 
     @property

@@ -48,7 +48,10 @@ class Connections(HTTPAdapter):
 
         If the agent has closed a connection that is used again, the request is sent once more.
         """
-        message = format_request(str(request.method), self._target(str(request.url)), request.headers)
+        # Without TLS, a proxy reads the request, and needs the whole URL.
+        is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
+        target = str(request.url) if is_for_proxy else "/" + str(request.url).split("/", 3)[3]
+        message = format_request(str(request.method), target, request.headers)
         if kept := self._take_idle():
             try:
                 return self._exchange(kept, message, timeout)
@@ -65,11 +68,6 @@ class Connections(HTTPAdapter):
     def _age(self, sock: socket.socket) -> _Kept:
         """Return the connection with the end of its age, after which the address and the certificate are read again."""
         return _Kept(sock, time.monotonic() + self._network.ages.find(self._agent.name))
-
-    def _target(self, url: str) -> str:
-        """Return the path in ``url``, or the whole URL for a proxy that reads the request: without TLS, it does."""
-        is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
-        return url if is_for_proxy else "/" + url.split("/", 3)[3]
 
     def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> Exchanged:
         try:

@@ -66,7 +66,9 @@ def classify(error: BaseException, seconds: float) -> Failure:
             return Failure(FailureReason.INTERNAL, f"the exporter lacks resources: {cause}")
         for kind, reason, detail in FAILURES:
             if isinstance(link, kind):
-                text = _format_detail(detail, link, seconds)
+                tls_detail = _TLS_DETAILS.get(str(getattr(link, "reason", None)), "TLS handshake failed")
+                timeout, to_connect = (durations.text(seconds), durations.text(connect_timeout(seconds)))
+                text = detail.format(error=link, tls_detail=tls_detail, timeout=timeout, connect_timeout=to_connect)
                 file = link.file if isinstance(link, CredentialError) else ""
                 status = link.status if isinstance(link, GatewayError) else 0
                 has_client_expired = getattr(link, "reason", None) == _CLIENT_EXPIRED
@@ -91,12 +93,6 @@ _AGENT_EXPIRED = 10
 
 _CLIENT_EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
 """OpenSSL's reason code for the alert with which the agent refuses an expired client certificate."""
-
-
-def _format_detail(detail: str, error: BaseException, seconds: float) -> str:
-    tls_detail = _TLS_DETAILS.get(str(getattr(error, "reason", None)), "TLS handshake failed")
-    timeout, to_connect = durations.text(seconds), durations.text(connect_timeout(seconds))
-    return detail.format(error=error, tls_detail=tls_detail, timeout=timeout, connect_timeout=to_connect)
 
 
 _TLS_DETAILS = {

@@ -53,15 +53,14 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Exchanged:
-    """A complete response, with names as in requests. If ``is_reusable``, the connection can be used again.
-
-    The names in ``headers`` are in lower case.
-    """
+    """A complete response, with names as in requests."""
 
     status_code: int
     content: bytes
     is_reusable: bool
+    """Whether the connection can be used again."""
     headers: Mapping[bytes, bytes] = field(default_factory=dict, compare=False)
+    """By name in lower case."""
 
 
 def format_request(method: str, target: str, headers: Mapping[str, str]) -> bytes:

@@ -63,25 +63,24 @@ CONNECTION_FAILED = (502, 503)
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A failed poll, or a failed request of a poll.
-
-    ``detail`` is one line, without any secret and without a text from the response. ``has_partial_response`` is True if
-    an earlier request of the same poll was answered. ``status`` is the HTTP status if that is the failure, else 0.
-    ``file`` is the path of the credential file that caused it, for the log and the command ``check``, not for pages.
-    ``is_client_certificate`` is True if the exporter's own certificate is the one that has expired.
-    ``has_foreign_body`` is True if the text of an HTTP error is none of Nomad's. ``is_void`` is True if the agent
-    responded, but could not say anything at this moment: such a poll is only counted.
-    """
+    """A failed poll, or a failed request of a poll."""
 
     reason: FailureReason
     detail: str
+    """One line, without any secret and without a text from the response."""
     _: KW_ONLY
     has_partial_response: bool = False
+    """Whether an earlier request of the same poll was answered."""
     status: int = 0
+    """The HTTP status if that is the failure, else 0."""
     file: str = ""
+    """The credential file that caused the failure: for the log and ``check``, not for pages."""
     is_client_certificate: bool = False
+    """Whether the certificate that has expired is the exporter's own."""
     has_foreign_body: bool = False
+    """Whether the text of an HTTP error is none of Nomad's."""
     is_void: bool = False
+    """Whether the agent responded but could say nothing at this moment; such a poll is only counted."""
 
     @property
     def is_own(self) -> bool:

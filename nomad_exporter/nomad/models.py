@@ -35,17 +35,14 @@ class RaftServer:
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A server in gossip.
-
-    ``address`` is the ``host:port`` of its RPC port, in raft's notation. ``nonvoter`` is True if the server is
-    configured to have no vote, or a vote only when its redundancy zone needs a voter.
-    """
+    """A server in gossip."""
 
     name: str
     status: str = ""
     _: KW_ONLY
     id: str = ""
     address: str = ""
+    """``host:port`` of its RPC port, in raft's notation."""
     region: str = ""
     datacenter: str = ""
     build: str = ""
@@ -54,24 +51,19 @@ class Member:
     delegate: int | None = None
     expect: str = ""
     nonvoter: bool = False
+    """Whether the server is configured to have no vote, or a vote only when its redundancy zone needs one."""
 
 
 @dataclass(frozen=True, slots=True)
 class AgentSelf:
-    """The answer to ``GET /v1/agent/self``.
-
-    ``numbers`` and ``texts`` are the known stats by path (``raft.commit_index``). ``null_paths`` are the paths of known
-    stats with a null value. ``unknown`` are the texts of stats that are not in ``stats.STATS``. ``invalid_fields``
-    names the fields that could not be decoded. ``omitted`` is the number of values left out because of a limit, by
-    what they are. ``node_name`` is empty if the agent's configuration sets no name; of a
-    client, the poller adds the name of its node.
-    """
+    """The answer to ``GET /v1/agent/self``."""
 
     roles: frozenset[Role]
     _: KW_ONLY
     region: str = ""
     datacenter: str = ""
     node_name: str = ""
+    """Empty if the agent's configuration sets no name; for a client, the poller then adds that of its node."""
     version: str = ""
     acl_enabled: bool | None = None
     tls_http: bool | None = None
@@ -79,12 +71,18 @@ class AgentSelf:
     bootstrap_expect: int | None = None
     member: Member | None = None
     numbers: Mapping[str, Number] = field(default_factory=dict)
+    """The known numeric stats by path, such as ``raft.commit_index``."""
     texts: Mapping[str, str] = field(default_factory=dict)
+    """The other known stats by path."""
     null_paths: frozenset[str] = frozenset()
+    """The paths of known stats with a null value."""
     configuration: tuple[RaftServer, ...] | None = None
     unknown: Mapping[str, str] = field(default_factory=dict)
+    """The texts of stats that are not in ``stats.STATS``."""
     invalid_fields: tuple[str, ...] = ()
+    """The fields that could not be decoded."""
     omitted: Mapping[str, int] = field(default_factory=dict)
+    """The number of values left out because of a limit, by what they are."""
 
     @property
     def node_id(self) -> str:
@@ -109,14 +107,12 @@ class AgentSelf:
 
 @dataclass(frozen=True, slots=True)
 class Members:
-    """The answer to ``GET /v1/agent/members``: the servers of all federated regions, sorted by name.
-
-    ``omitted`` as in ``AgentSelf``.
-    """
+    """The answer to ``GET /v1/agent/members``: the servers of all federated regions, sorted by name."""
 
     members: tuple[Member, ...]
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
+    """As in ``AgentSelf``."""
 
     is_partial: bool = False
     """Whether a listed member was left out, as it is invalid or beyond the limit."""
@@ -140,16 +136,15 @@ class HealthAnswer:
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """The answer to one health poll, from one or two requests.
-
-    ``plain`` is the answer without parameters. ``stale`` is the answer with ``?stale``, for which the agent does not
-    contact its leader. ``leader_reachable`` is None for an agent that is not a server.
-    """
+    """The answer to one health poll, from one or two requests."""
 
     plain: HealthAnswer
+    """The answer without parameters."""
     stale: HealthAnswer
+    """The answer with ``?stale``, for which the agent does not contact its leader."""
     _: KW_ONLY
     leader_reachable: bool | None = None
+    """None if the agent is not a server."""
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
 

@@ -132,14 +132,12 @@ def remaining(deadline: float) -> float:
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """What the connections to all agents share: name resolution, their ages, the limit of files, how a thread waits.
-
-    A connection whose file descriptor would be greater than ``max_descriptor`` is not opened.
-    """
+    """What the connections to all agents share: name resolution, their ages, the limit of files, how a thread waits."""
 
     resolver: Resolver = field(default_factory=Resolver)
     ages: Ages = field(default_factory=Ages)
     max_descriptor: float = math.inf
+    """A connection that would get a greater file descriptor is not opened."""
     waiting: Waiting = nullcontext
 
 

@@ -100,14 +100,12 @@ def read_token(path: Path) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """The context for the TLS settings of an agent, and the expiry time of the exporter's certificate in it.
-
-    ``files`` is the state of the files that both were loaded from.
-    """
+    """The context for the TLS settings of an agent, and the expiry time of the exporter's certificate in it."""
 
     context: ssl.SSLContext
     own_not_after: float | None
     files: Fingerprint
+    """The state of the files that both were loaded from."""
 
 
 def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:

@@ -80,20 +80,18 @@ class Gossip:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class History:
-    """The counts since the first answers.
-
-    ``changed`` is the Unix time of the newest transition of each kind. The instants are None if that was not since the
-    newest answer to ``self``: ``refused`` is when a poll of any source was last refused, ``down`` when it was last
-    refused by the agent or by a gateway in its place, ``lost`` when the agent had closed the connection, or when one of
-    several polls in a row had no response.
-    """
+    """The counts since the first answers. An answer to ``self`` resets the three instants to None."""
 
     counts: Counts = field(default_factory=dict)
     changed: Mapping[Transition, float] = field(default_factory=dict)
+    """The Unix time of the newest transition of each kind."""
     leader: LastLeader = LastLeader()
     refused: Instant | None = None
+    """When the agent last refused a poll of any source."""
     down: Instant | None = None
+    """When the agent, or a gateway in its place, last refused a poll."""
     lost: Instant | None = None
+    """When the agent last closed a connection, or left several polls in a row without a response."""
     gossip: Gossip = Gossip()
 
     def after_failure(self, failure: Failure, at: Instant) -> History:
@@ -191,17 +189,15 @@ def agent_id(answer: AgentSelf) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who answers ``self`` at one address.
-
-    ``confirmed`` is the newest answer of the agent that is known to answer; None before the first answer, and while
-    there are several agents. ``ids`` are the last IDs, each once, the newest last. ``repeats`` is the number of answers
-    in a row with the newest ID.
-    """
+    """Who answers ``self`` at one address."""
 
     _: KW_ONLY
     confirmed: AgentSelf | None = None
+    """The newest answer of the agent that is known to answer; None at first, and while several agents answer."""
     ids: tuple[str, ...] = ()
+    """The last IDs, each once, the newest last."""
     repeats: int = 0
+    """The number of answers in a row with the newest ID."""
     has_several: bool = False
 
     def after(self, answer: AgentSelf) -> Identity:

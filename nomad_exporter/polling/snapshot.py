@@ -45,24 +45,24 @@ class NodeName:
 
 
 class Reading(Struct, Generic[A], frozen=True):
-    """The outcome of one poll of one source: an answer or a failure.
-
-    ``seconds`` is the duration of the poll, ``lateness`` the seconds from when the poll was due until it began.
-    ``size`` is the number of bytes of the response bodies. ``node_name`` is the newest result of a request for the node
-    name, if the agent does not report its name. ``token`` is the validity of the exporter's token, if it ends.
-    ``was_closed`` is True if the agent had closed the connection that was to be used again.
-    """
+    """The outcome of one poll of one source: an answer or a failure."""
 
     source: Source[A]
     outcome: A | Failure
     began: Instant
     seconds: float
+    """The duration of the poll."""
     lateness: float = 0.0
+    """The seconds from when the poll was due until it began."""
     certificates: Certificates = _NO_CERTIFICATES
     node_name: NodeName | None = None
+    """The newest result of a request for the node name, if the agent does not report its name."""
     token: Validity | None = None
+    """The validity of the exporter's token, if it ends."""
     size: int = 0
+    """The bytes of the response bodies."""
     was_closed: bool = False
+    """Whether the agent had closed the connection that was to be used again."""
 
     @property
     def ended(self) -> Instant:
@@ -71,18 +71,16 @@ class Reading(Struct, Generic[A], frozen=True):
 
 
 class SourceState(Struct, Generic[A], frozen=True):
-    """The polls of one source: the newest reading, the newest answer and its arrival, and the numbers of polls.
-
-    ``evidence`` is the newest reading but for those that failed on the side of the exporter. ``last_failure`` is the
-    newest failure and the end of its poll; a later answer does not discard it.
-    """
+    """The polls of one source: the newest reading, the newest answer and its arrival, and the numbers of polls."""
 
     source: Source[A]
     last: Reading[A] | None = None
     evidence: Reading[A] | None = None
+    """The newest reading that did not fail on the side of the exporter."""
     answer: A | None = None
     answered: Instant | None = None
     last_failure: tuple[Failure, Instant] | None = None
+    """The newest failure and the end of its poll; a later answer does not discard it."""
     polls: int = 0
     failures: int = 0
 
@@ -125,35 +123,37 @@ Leadership = tuple[str, str]
 
 
 class Snapshot(Struct, frozen=True):
-    """All that is known of one agent: ``snapshot[SELF]`` is the state of the source ``self``.
-
-    ``states`` are the states of the sources that were polled. ``kinds`` are the kinds of unknown stats, as inferred
-    from their values so far. ``last_poll_ended`` is the latest end of a poll of any source. ``consecutive_failures``
-    counts polls of ``health`` in a row without any response, of which the newest ended at ``unresponsive_at``.
-    ``stable_since`` is when an answer to ``self`` first repeated the leader and the raft configuration of the answer
-    before; None if the newest one changed them. ``identity`` is who answers ``self``. ``region`` is the agent's region
-    as answered, and ``regions`` the budget of its changes. ``node_name`` is the newest one of a reading, ``token`` the
-    validity of the token that the agent accepted last. ``contacts`` are those in the answers to ``autopilot``.
-    ``history`` and ``replication``, that of a server, are updated by ``transitions.apply``; ``after`` leaves them
-    unchanged.
-    """
+    """All that is known of one agent: ``snapshot[SELF]`` is the state of the source ``self``."""
 
     agent: Agent
     states: Mapping[Source[Any], SourceState[Any]] = {}
+    """The states of the sources that were polled."""
     kinds: Mapping[str, Kind] = {}
+    """The kinds of unknown stats, as inferred from their values."""
     certificates: Certificates = _NO_CERTIFICATES
     last_poll_ended: Instant | None = None
+    """The latest end of a poll of any source."""
     consecutive_failures: int = 0
+    """The polls of ``health`` in a row without any response."""
     unresponsive_at: Instant | None = None
+    """When the newest of these polls ended."""
     stable_since: Instant | None = None
+    """When an answer to ``self`` first repeated leader and raft configuration; None if the newest changed them."""
     identity: Identity = _NO_IDENTITY
+    """Who answers ``self``."""
     region: str = ""
+    """The agent's region as answered."""
     regions: Budget[str] = _REGIONS
+    """The budget of changes of the region."""
     node_name: NodeName | None = None
     token: Validity | None = None
+    """The validity of the token that the agent accepted last."""
     history: History = _NO_HISTORY
+    """Updated by ``transitions.apply``, not by ``after``."""
     replication: Replication = _NO_REPLICATION
+    """What a server stores and applies; updated likewise."""
     contacts: Contacts = {}
+    """The last contacts in the answers to ``autopilot``."""
 
     def __getitem__(self, source: Source[A]) -> SourceState[A]:
         """Return the state of ``source``."""
@@ -162,11 +162,16 @@ class Snapshot(Struct, frozen=True):
     def after(self, reading: Reading[A]) -> Snapshot:
         """Return the snapshot with ``reading`` added."""
         failures = self._count_failures(reading)
+        ended = (
+            self.last_poll_ended
+            if self.last_poll_ended and self.last_poll_ended.monotonic > reading.ended.monotonic
+            else reading.ended
+        )
         snapshot = replace(
             self,
             states={**self.states, reading.source: self[reading.source].after(reading)},
             certificates=reading.certificates,
-            last_poll_ended=_later(self.last_poll_ended, reading.ended),
+            last_poll_ended=ended,
             consecutive_failures=failures,
             unresponsive_at=reading.ended if failures > self.consecutive_failures else self.unresponsive_at,
             node_name=reading.node_name or self.node_name,
@@ -284,10 +289,6 @@ class Snapshot(Struct, frozen=True):
     def is_polled(self) -> bool:
         """Whether ``health`` and ``self`` were both polled, successfully or not."""
         return self[HEALTH].last is not None and self[SELF].last is not None
-
-
-def _later(one: Instant | None, other: Instant) -> Instant:
-    return one if one and one.monotonic > other.monotonic else other
 
 
 def _answered(state: SourceState[Any]) -> float:

@@ -38,31 +38,27 @@ RECHECK_SECONDS = 1.0
 
 @dataclass(frozen=True, slots=True)
 class PollJob:
-    """A job that runs every ``interval`` seconds, unless ``is_wanted`` returns False when it is due.
-
-    ``action`` receives the seconds since the job was due. Two jobs are equal if they have the same name, interval and
-    ``target``.
-    """
+    """A job that runs every ``interval`` seconds, unless ``is_wanted`` returns False when it is due."""
 
     name: str
     interval: float
     action: Callable[[float], JobOutcome] = field(compare=False)
+    """Receives the seconds since the job was due."""
     _: KW_ONLY
     target: Hashable = None
+    """What is polled. Jobs are equal if name, interval and target are."""
     is_wanted: Callable[[], bool] = field(compare=False, default=lambda: True)
 
 
 @dataclass(slots=True, eq=False)
 class ScheduledJob:
-    """The state of one job in the timetable: when it is due, and how many runs in a row have hung.
-
-    ``recheck`` is the time until the next check of a job that is not wanted.
-    """
+    """The state of one job in the timetable: when it is due, and how many runs in a row have hung."""
 
     job: PollJob
     due: float
     hung_runs: int = 0
     recheck: float = RECHECK_SECONDS
+    """The delay before the job is checked again, if it is not wanted."""
     is_running: bool = False
     is_removed: bool = False
 

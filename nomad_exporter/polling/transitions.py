@@ -98,14 +98,12 @@ SILENT_POLLS = 2
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A change from one snapshot to the next, with the fields of its log line besides ``event`` and ``agent``.
-
-    ``transition`` is the counter that the change increments; None if the change is only logged.
-    """
+    """A change from one snapshot to the next, with the fields of its log line besides ``event`` and ``agent``."""
 
     event: Event
     fields: Mapping[str, str] = field(default_factory=dict)
     transition: TransitionKey | None = None
+    """The counter that the change increments; None if the change is only logged."""
 
 
 def apply(

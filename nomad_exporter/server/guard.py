@@ -28,21 +28,23 @@ class RateLimit:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WebConfig:
-    """What clients must do to be served; without a web configuration file, everyone is served over plain HTTP.
-
-    ``context`` is None for plain HTTP. ``headers`` are added to every response. ``users`` has the bcrypt hash of each
-    user; without users, no password is required. ``files`` are those that the configuration was read from, and ``keys``
-    what the first one sets. ``errors`` and ``warnings`` are for the log.
-    """
+    """What clients must do to be served; without a web configuration file, everyone is served over plain HTTP."""
 
     context: ssl.SSLContext | None = None
+    """None for plain HTTP."""
     headers: Mapping[str, str] = field(default_factory=dict)
+    """Added to every response."""
     users: Mapping[str, str] = field(default_factory=dict)
+    """The bcrypt hash of each user; without users, no password is required."""
     rate_limit: RateLimit | None = None
     files: tuple[Path, ...] = ()
+    """The configuration file, and the files that it names."""
     fingerprint: Fingerprint = ()
+    """The state of these files before they were read."""
     keys: frozenset[str] = frozenset()
+    """What the configuration file sets."""
     errors: tuple[str, ...] = ()
+    """Lines for the log, as are the ``warnings``."""
     warnings: tuple[str, ...] = ()
 
 

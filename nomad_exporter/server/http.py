@@ -40,18 +40,18 @@ async def _never() -> None:
 
 @dataclass(frozen=True)
 class Request:
-    """An HTTP request. Header names are in lower case; ``query`` is still percent-encoded.
-
-    ``client`` is the address of the client, empty for a Unix socket. ``left`` returns once the client has closed its
-    connection.
-    """
+    """An HTTP request."""
 
     method: str
     path: str
     query: str = ""
+    """Still percent-encoded."""
     headers: Mapping[str, str] = field(default_factory=dict)
+    """By name in lower case."""
     client: str = ""
+    """The address of the client; empty for a Unix socket."""
     left: Callable[[], Awaitable[None]] = field(default=_never, compare=False)
+    """Returns once the client has closed its connection."""
 
     @cached_property
     def query_params(self) -> Mapping[str, list[str]]:

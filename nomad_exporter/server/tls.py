@@ -53,23 +53,22 @@ class TlsError(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerTls:
-    """The TLS settings of a server, by the names in a web configuration file.
-
-    ``cert``, ``key`` and ``client_ca`` are each the path of a PEM file or its text. Without ``client_ca``, client
-    certificates are verified with the system's CAs. ``cipher_suites`` are Go's names; if there are none, or no
-    ``curve_preferences``, OpenSSL chooses.
-    """
+    """The TLS settings of a server, by the names in a web configuration file."""
 
     cert: Path | str
+    """The path of a PEM file or its text, as are ``key`` and ``client_ca``."""
     key: Path | str
     client_ca: Path | str | None = None
+    """If None, client certificates are verified with the system's CAs."""
     client_auth_type: ssl.VerifyMode = ssl.CERT_NONE
     client_allowed_sans: frozenset[str] = frozenset()
     min_version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_2
     max_version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
     cipher_suites: tuple[str, ...] = ()
+    """Go's names; if there are none, OpenSSL chooses."""
     prefer_server_cipher_suites: bool = True
     curve_preferences: str | None = None
+    """If None, OpenSSL chooses."""
 
 
 _PLAIN_HTTP = serialize_last(text(400, "this port speaks HTTPS, not HTTP"))

@@ -21,15 +21,13 @@ from nomad_exporter.verdicts.verdict import Thresholds, Verdict, shorten
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """A log line: its ``kind``, its fields, and ``agent`` unless it is about no single agent.
-
-    ``details`` are fields that may differ between lines that count as equal.
-    """
+    """A log line: its ``kind``, its fields, and ``agent`` unless it is about no single agent."""
 
     kind: LineKind
     fields: Mapping[str, str]
     agent: str = ""
     details: Mapping[str, str] = field(default_factory=dict)
+    """Fields that may differ between lines that count as equal."""
 
     @property
     def all_fields(self) -> Mapping[str, str]:
@@ -74,15 +72,14 @@ CLUSTER_EVENT = "cluster_state"
 
 @dataclass(frozen=True, slots=True)
 class KnownCluster:
-    """The state of a cluster, and the ``status`` that follows from it.
-
-    ``unknown_since`` is when its newer states became unknown, None if they are not. The ``timeline`` has every state.
-    """
+    """The state of a cluster, and the ``status`` that follows from it."""
 
     state: ClusterState
     status: ClusterStatus
     unknown_since: Instant | None = None
+    """When its newer states became unknown; None if they are known."""
     timeline: Timeline = UNSEEN
+    """Has every state, also the unknown ones."""
 
 
 KnownClusters = Mapping[tuple[str, str], KnownCluster]
@@ -91,15 +88,13 @@ KnownClusters = Mapping[tuple[str, str], KnownCluster]
 
 @dataclass(frozen=True, slots=True)
 class StatusLines:
-    """The log lines of a status: when a cluster ``entered`` it, and when the cluster has ``recovered`` from it.
-
-    ``works`` is whether the cluster has a leader and a quorum. Without ``recovered``, the line of the next status is
-    written.
-    """
+    """The log lines of a status: when a cluster ``entered`` it, and when the cluster has ``recovered`` from it."""
 
     entered: LineKind
     recovered: LineKind | None = None
+    """If None, the line of the next status is written."""
     works: bool = False
+    """Whether the cluster has a leader and a quorum."""
 
 
 CLUSTER_LINES: Mapping[ClusterStatus, StatusLines] = {

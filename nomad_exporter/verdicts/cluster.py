@@ -204,6 +204,12 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         [each for each, own in zip(agents, roles, strict=True) if role in own] for role in (Role.SERVER, Role.CLIENT)
     )
     quorums = tuple({state.agents: state for each in servers if (state := each.quorum_state)}.values())
+    newest = min(
+        (snapshot[NODES] for snapshot in (each.snapshot for each in servers)),
+        key=lambda state: state.age(now),
+        default=None,
+    )
+    nodes = newest.answer if newest and newest.age(now) <= thresholds.max_age else None
     return ClusterState(
         name=name,
         region=region,
@@ -216,13 +222,8 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         quorums=quorums,
         agents=tuple(each.snapshot.agent.name for each in servers),
         namesakes=_find_namesakes(each.snapshot for each in servers),
-        nodes=_find_nodes((each.snapshot for each in servers), now, thresholds.max_age),
+        nodes=nodes,
     )
-
-
-def _find_nodes(servers: Iterable[Snapshot], now: Instant, max_age: float) -> Nodes | None:
-    newest = min((snapshot[NODES] for snapshot in servers), key=lambda state: state.age(now), default=None)
-    return newest.answer if newest and newest.age(now) <= max_age else None
 
 
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:

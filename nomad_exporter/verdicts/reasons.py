@@ -52,18 +52,17 @@ NOT_POLLED_REASONS = (VerdictReason.STARTING, VerdictReason.EXPORTER_STALLED)
 
 @dataclass(frozen=True, slots=True)
 class ReasonRow:
-    """The meaning of a reason and what to do about it, in plain sentences.
-
-    ``questions`` are those that the reason may answer, ``yes`` those of them that it answers with yes. A reason that is
-    not ``conclusive`` proves no fault of the agent: too little is known of the agent.
-    """
+    """The meaning of a reason and what to do about it, in plain sentences."""
 
     questions: tuple[Question, ...]
+    """The questions that the reason may answer."""
     meaning: str
     remedy: str
     _: KW_ONLY
     yes: tuple[Question, ...] = ()
+    """The questions that it answers with yes."""
     conclusive: bool = True
+    """False if too little is known to prove a fault of the agent."""
 
 
 _LIVE, _READY, _QUORUM = (Question.LIVE,), (Question.READY,), (Question.QUORUM,)

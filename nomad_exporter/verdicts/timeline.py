@@ -32,15 +32,14 @@ _NOTHING = bytes(MINUTES)
 
 @dataclass(frozen=True, slots=True)
 class Timeline:
-    """The last hour of an agent or a cluster, as far as the exporter saw it. Only a change makes a new value.
-
-    ``state`` began at ``since``; None if nothing was seen yet. ``past`` has the minutes until then.
-    """
+    """The last hour of an agent or a cluster, as far as the exporter saw it. Only a change makes a new value."""
 
     state: str = ""
     tone: Tone | None = None
     since: Instant | None = None
+    """When the ``state`` began; None if nothing was seen yet."""
     past: bytes = _NOTHING
+    """The minutes until then."""
 
     def after(self, state: str, tone: Tone | None, now: Instant) -> Timeline:
         """Return the timeline with the state of this instant; without a ``tone``, nothing was seen."""

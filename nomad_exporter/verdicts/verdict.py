@@ -72,17 +72,15 @@ class Thresholds:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """A health verdict for one agent: the answer to a question, its reason, and a message for people.
-
-    ``own_remedy`` replaces the remedy of the reason if this verdict has a more exact one. ``not_checked`` are the
-    problems that the agent may have, because the exporter could not look for them.
-    """
+    """The answer to a question about an agent or a cluster, its reason, and a message for people."""
 
     question: Question
     reason: VerdictReason
     message: str
     own_remedy: str = ""
+    """A more exact remedy than that of the reason."""
     not_checked: tuple[VerdictReason, ...] = ()
+    """The problems that the agent may have, because the exporter could not look for them."""
 
     @property
     def ok(self) -> bool:

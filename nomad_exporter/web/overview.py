@@ -43,15 +43,14 @@ class Selection:
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The agents of one state whose first problem has the same reason and remedy, if they have a problem.
-
-    ``rows`` are the lines of the first of them, ``total`` is the number of all.
-    """
+    """The agents of one state whose first problem has the same reason and remedy, if they have a problem."""
 
     state: AgentState
     problem: Explanation | None
     total: int
+    """The number of these agents."""
     rows: tuple[AgentRow, ...]
+    """The rows of the first of them."""
 
     @property
     def tone(self) -> Tone:

@@ -46,11 +46,7 @@ class FailedPoll:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentRow:
-    """The line of an agent.
-
-    ``quorum`` is the reason of its quorum verdict. ``last_answer`` is the age of its newest answer from any source.
-    ``last_failure`` is its newest failed poll, however old.
-    """
+    """The line of an agent."""
 
     name: str
     strip: Strip
@@ -59,34 +55,38 @@ class AgentRow:
     version: str
     is_leader: bool
     quorum: VerdictReason
+    """The reason of its quorum verdict."""
     is_safe_to_stop: bool
     problems: tuple[Explanation, ...]
     last_answer: str
+    """The age of its newest answer from any source."""
     last_failure: FailedPoll | None
+    """Its newest failed poll, however old."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterRow:
-    """The line of a cluster; its ``status`` and its ``news`` are empty if only clients are monitored.
-
-    ``full_name`` is the name with the region, also if they are equal. ``message`` is about its voters.
-    ``servers`` and ``clients`` are the numbers of ready ones and of all; None if no agent has the role.
-    ``nodes`` is what the servers say of their clients; with ``has_lost_nodes``, one went down without a drain.
-    """
+    """The line of a cluster; its ``status`` and its ``news`` are empty if only clients are monitored."""
 
     name: str
     full_name: str
+    """The name with the region, also if they are equal."""
     status: str
     message: str
+    """About its voters."""
     tone: Tone
     news: str
     strip: Strip
     leader: str
     voters: str
     servers: tuple[int, int] | None
+    """The numbers of ready servers and of all; None if there is none."""
     clients: tuple[int, int] | None
+    """Likewise."""
     nodes: str
+    """What the servers say of their clients."""
     has_lost_nodes: bool
+    """Whether a node went down without a drain."""
     advice: Explanation | None
 
 

@@ -35,14 +35,13 @@ class Bar:
 
 @dataclass(frozen=True, slots=True)
 class Hour:
-    """The worst tone of each minute of the last hour. Minutes before the exporter's start have no bar.
-
-    ``characters`` are the same for a terminal, and ``summary`` as text.
-    """
+    """The worst tone of each minute of the last hour. Minutes before the exporter's start have no bar."""
 
     bars: tuple[Bar, ...]
     characters: str
+    """The same for a terminal."""
     summary: str
+    """The same as text."""
 
     @property
     def has_trouble(self) -> bool:

@@ -33,14 +33,12 @@ class ResolvedToken:
 
 @dataclass(frozen=True, slots=True)
 class Acl:
-    """The capabilities of each token, by its secret ID.
-
-    ``token_cache`` is mutable: what each client resolved, by the client's name, its start time and the token.
-    """
+    """The capabilities of each token, by its secret ID."""
 
     tokens: Mapping[str, Capabilities] = field(default_factory=dict)
     revoked: frozenset[str] = frozenset()
     token_cache: dict[tuple[str, float, str], ResolvedToken] = field(default_factory=dict)
+    """What each client resolved, by the client's name, its start time and the token; mutable."""
 
     def capabilities(self, token: str) -> Capabilities | None:
         """Return the capabilities of a token; None if the servers do not know the token."""

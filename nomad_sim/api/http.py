@@ -17,18 +17,16 @@ TEXT = "text/plain; charset=utf-8"
 
 @dataclass(frozen=True, slots=True)
 class ApiRequest:
-    """A request and the time at which it was received, in the cluster's time.
-
-    ``token`` is the ACL token of either header. ``random_value``, from 0 to below 1, is drawn once per request, so that
-    the agent forwards a pending request to the same server each time.
-    """
+    """A request and the time at which it was received, in the cluster's time."""
 
     method: str
     path: str
     parameters: Mapping[str, list[str]]
     token: str
+    """The ACL token of either header."""
     received_at: float
     random_value: float = 0.0
+    """From 0 to below 1, drawn once, so that a pending request is always forwarded to the same server."""
 
     def first(self, name: str) -> str:
         """Return the first value of a query parameter; an empty string if the parameter is missing."""
@@ -58,14 +56,12 @@ class Pending:
 
 @dataclass(frozen=True, slots=True)
 class Stream:
-    """An endless response: ``next_chunk`` returns the bytes to send at a time.
-
-    The headers are sent at once or, if ``defer_headers``, with the first chunk that is not empty.
-    """
+    """An endless response: ``next_chunk`` returns the bytes to send at a time."""
 
     content_type: str
     next_chunk: Callable[[float], bytes]
     defer_headers: bool = False
+    """Whether the headers wait for the first chunk that is not empty."""
 
 
 Reply = ApiResponse | Pending | Stream

@@ -31,15 +31,13 @@ _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """A sample that is expected of each of some agents, named as in the exporter, and a text about it.
-
-    ``seconds`` is the time from the last fault until the exporter showed the sample; None until then.
-    """
+    """A sample that is expected of each of some agents, named as in the exporter, and a text about it."""
 
     agents: tuple[str, ...]
     sample: SampleExpectation
     text: str
     seconds: float | None = None
+    """The time from the last fault until the exporter showed the sample; None until then."""
 
     def __str__(self) -> str:
         """Return ``+23 s ✓ c1 ready: servers_unreachable``."""

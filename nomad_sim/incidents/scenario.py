@@ -46,12 +46,10 @@ BOOTSTRAP = "bootstrap"
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """A fault that is applied to each of ``roles`` in turn, or to the cluster as a whole without roles.
-
-    ``fault`` is a key of ``FAULTS`` or ``CLUSTER_FAULTS``, ``ADD`` or ``BOOTSTRAP``.
-    """
+    """A fault that is applied to each of ``roles`` in turn, or to the cluster as a whole without roles."""
 
     fault: str
+    """A key of ``FAULTS`` or ``CLUSTER_FAULTS``, ``ADD`` or ``BOOTSTRAP``."""
     roles: Roles = ()
 
 
@@ -85,11 +83,7 @@ class SampleExpectation:
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
-    """The expected reasons of the verdicts about each agent of ``roles``, if not empty, and its expected samples.
-
-    An expectation is met within ``within_polls`` polls after ``after`` seconds of Nomad's own time. It then remains met
-    until the next step, unless it is ``transient``.
-    """
+    """The expected reasons of the verdicts about each agent of ``roles``, if not empty, and its expected samples."""
 
     roles: Roles
     live: str = ""
@@ -97,8 +91,11 @@ class Expectation:
     quorum: str = ""
     samples: tuple[SampleExpectation, ...] = ()
     within_polls: int = 6
+    """The further polls within which the expectation is met."""
     after: float = 0.0
+    """The seconds that Nomad itself needs."""
     transient: bool = False
+    """Whether it need not remain met until the next step."""
 
     @property
     def reasons(self) -> Mapping[str, str]:
@@ -127,26 +124,20 @@ SUPPORTED_VERSIONS = ("2.0", "1.10", "1.6", "1.2")
 
 @dataclass(frozen=True, slots=True)
 class Requirements:
-    """The requirements of an incident: the exact number of servers per region, and minimum clients and regions.
-
-    ``acl`` is None if the incident runs with and without ACLs.
-    """
+    """The requirements of an incident: the exact number of servers per region, and minimum clients and regions."""
 
     servers: int = 3
     clients: int = 1
     regions: int = 1
     acl: bool | None = None
+    """None if the incident runs with and without ACLs."""
     tls: bool = False
     versions: tuple[str, ...] = SUPPORTED_VERSIONS
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """An incident: its name, a one-line title, its steps, and the alerts that it raises if it lasts.
-
-    In a ``strict`` incident, tests check at every moment that servers are reported as safe to stop exactly while all of
-    them are running voters.
-    """
+    """An incident: its name, a one-line title, its steps, and the alerts that it raises if it lasts."""
 
     name: str
     title: str
@@ -154,6 +145,7 @@ class Incident:
     requirements: Requirements = Requirements()
     alerts: tuple[str, ...] = ()
     strict: bool = False
+    """Whether tests check that servers are safe to stop exactly while all of them are running voters."""
 
     @property
     def summary(self) -> str:

@@ -10,19 +10,18 @@ from nomad_sim.model.timing import Timing
 
 @dataclass(frozen=True, slots=True)
 class Client:
-    """The state of one client.
-
-    ``servers`` are RPC addresses, in the order in which the client tries them.
-    ``last_heartbeat`` is the time of the last accepted heartbeat, initially the time of the start.
-    ``next_heartbeat`` is the time of the next attempt. ``ttl`` is in seconds, 0 until a heartbeat is accepted.
-    ``registered`` survives a restart, because Nomad's client stores it on disk.
-    """
+    """The state of one client."""
 
     servers: tuple[str, ...]
+    """RPC addresses, in the order in which the client tries them."""
     last_heartbeat: float
+    """The time of the last accepted heartbeat, at first that of the start."""
     next_heartbeat: float
+    """The time of the next attempt."""
     ttl: float = 0.0
+    """In seconds; 0 until a heartbeat is accepted."""
     registered: bool = False
+    """Survives a restart, because Nomad's client stores it on disk."""
     allocations: int = 0
 
 

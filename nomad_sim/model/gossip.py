@@ -15,18 +15,16 @@ ALIVE, LEAVING, LEFT, FAILED = "alive", "leaving", "left", "failed"
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A member of the gossip pool as one server sees it.
-
-    ``lamport_time`` is the Lamport time of the status; every ``…_since`` is a time on the cluster's clock.
-    ``suspicion_timeout`` is the time in seconds from ``unreachable_since`` until the member is failed.
-    """
+    """A member of the gossip pool as one server sees it. Times are on the cluster's clock."""
 
     setup: Setup
     status: str
     lamport_time: int
+    """The Lamport time of the status."""
     status_since: float
     unreachable_since: float | None = None
     suspicion_timeout: float = 0.0
+    """The seconds from ``unreachable_since`` until the member is failed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -44,14 +44,12 @@ class AppendEntries:
 
 @dataclass(frozen=True, slots=True)
 class AppendEntriesResponse:
-    """A follower's response to AppendEntries.
-
-    ``match_index`` is the index up to which the follower has the leader's log, or None if the leader's term is stale.
-    """
+    """A follower's response to AppendEntries."""
 
     term: int
     follower: str
     match_index: int | None
+    """The index up to which the follower has the leader's log; None if the leader's term is stale."""
 
 
 Message = RequestVote | VoteResponse | AppendEntries | AppendEntriesResponse

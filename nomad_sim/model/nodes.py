@@ -22,17 +22,16 @@ class Drain:
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A client as the servers know it.
-
-    Indexes refer to the Raft log, ``last_heartbeat`` is a time on the cluster's clock, ``ttl`` is in seconds.
-    """
+    """A client as the servers know it. Indexes refer to the Raft log."""
 
     setup: Setup
     status: str
     create_index: int
     modify_index: int
     last_heartbeat: float
+    """A time on the cluster's clock."""
     ttl: float
+    """In seconds."""
     allocations: int = 0
     eligible: bool = True
     last_drain: Drain | None = None

@@ -60,13 +60,11 @@ EMPTY = Configuration(0, ())
 
 @dataclass(frozen=True, slots=True)
 class Log:
-    """The entries from 1 to ``last``.
-
-    ``term_starts`` contains (index, term) of the first entry of each term, in ascending order.
-    """
+    """The entries from 1 to ``last``."""
 
     last: int = 0
     term_starts: tuple[tuple[int, int], ...] = ()
+    """Index and term of the first entry of each term, in ascending order."""
     configurations: tuple[Configuration, ...] = ()
 
     def term(self, index: int) -> int:

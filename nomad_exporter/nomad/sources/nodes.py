@@ -24,16 +24,13 @@ NODE_STATUSES = ("initializing", "ready", "disconnected", DOWN)
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A client as the servers know it.
-
-    ``address`` is the host of its HTTP API, without the port. ``status`` is empty, and ``eligible`` and ``draining``
-    are None, if the servers did not report them. The indexes are those of the Raft log.
-    """
+    """A client as the servers know it. What they did not report is empty or None."""
 
     id: str
     name: str
     _: KW_ONLY
     address: str = ""
+    """The host of its HTTP API, without the port."""
     datacenter: str = ""
     pool: str = ""
     node_class: str = ""
@@ -42,20 +39,20 @@ class Node:
     eligible: bool | None = None
     draining: bool | None = None
     create_index: int = 0
+    """An index of the Raft log, as is ``modify_index``."""
     modify_index: int = 0
 
 
 @dataclass(frozen=True, eq=False)
 class Nodes:
-    """The answer to ``GET /v1/nodes``. An answer equals only itself: while no node changes, it stays the same object.
-
-    ``listed`` are the nodes as Nomad lists them, each ID once. ``index`` is that of the newest change of any node; None
-    if the server did not report it. ``next_token`` is where the next page begins; empty if there is none.
-    """
+    """The answer to ``GET /v1/nodes``. It equals only itself: while no node changes, it stays the same object."""
 
     listed: tuple[Node, ...]
+    """The nodes as Nomad lists them, each ID once."""
     index: int | None = None
+    """The index of the newest change of any node; None if the server did not report it."""
     next_token: str = ""
+    """Where the next page begins; empty if there is none."""
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
 

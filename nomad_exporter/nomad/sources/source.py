@@ -97,31 +97,31 @@ Get = Callable[[str, float], A | Failure]
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Source(Generic[A]):
-    """An endpoint of the agent that is polled, and everything that is specific to it.
-
-    ``name`` is the label ``source``. ``decode`` raises ValueError or a msgspec error for a body that is not an answer,
-    TooMany for an answer that is too long, and NoLeader for one that may be old. ``statuses`` are the HTTP statuses of
-    an answer. ``body_limit`` is the maximum size of a response body in bytes. ``permission`` is the ACL capability that
-    the token needs. ``verdicts`` are the names of the verdicts that depend on the answers.
-
-    Only agents with ``role`` are polled; None means all agents. With ``needs_leader``, an agent is polled only while it
-    reaches its leader. With ``once_per_region``, one such agent of each region is polled. An ``optional`` source is
-    polled only if a setting enables it. ``requests`` sends the requests of one poll within a timeout in seconds, given
-    the previous answer; None means a single GET.
-    """
+    """An endpoint of the agent that is polled, and everything that is specific to it."""
 
     name: str
+    """The label ``source``."""
     path: str
     decode: Callable[[Reply], A]
+    """Raises one of ``ERRORS`` for what is no answer, TooMany for a long one, and NoLeader if it may be old."""
     statuses: tuple[int, ...] = (200,)
+    """The HTTP statuses of an answer."""
     body_limit: int = MIB
+    """The maximum size of a response body, in bytes."""
     permission: str = ""
+    """The ACL capability that the token needs."""
     verdicts: tuple[str, ...] = ()
+    """The names of the verdicts that depend on the answers."""
     role: Role | None = None
+    """The role of the agents that are polled; None for all agents."""
     needs_leader: bool = False
+    """Whether an agent is polled only while it reaches its leader."""
     once_per_region: bool = False
+    """Whether only one agent of each region is polled."""
     optional: bool = False
+    """Whether a setting must enable the source."""
     requests: Callable[[Get[A], Clock, float, A | None], A | Failure] | None = None
+    """Sends the requests of one poll within a timeout, given the previous answer; None for a single GET."""
 
     def __str__(self) -> str:
         return self.name
