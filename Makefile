@@ -10,7 +10,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint c
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test lint format docs public golden rules dashboards screenshot chart helm
+.PHONY: demo unit test system pythons lint format docs public golden rules dashboards screenshot chart helm
 .PHONY: dist fuzz soak bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
@@ -25,13 +25,23 @@ PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-
 unit: $(INSTALLED)
 	$(PYTEST) -m "not slow" tests/unit $(ARGS)
 
-# All tests, with a quarter of the incidents; those that need a real part skip if it is not installed. Options in ARGS.
-# One worker more than cores, because many tests wait.
+# The unit and contract tests, with a quarter of the cases of each long table. Options in ARGS.
+# Two workers more than cores, because many tests wait.
 # Tests of timeouts, marked alone, follow without a second worker that would take their time. Exit code 5: none selected.
-test: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+test: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 test: $(INSTALLED)
 	$(PYTEST) -m "not alone" $(ARGS) || [ $$? -eq 5 ]
 	$(BIN)/python -m pytest -m alone $(ARGS) $(if $(findstring --cov,$(ARGS)),--cov-append) || [ $$? -eq 5 ]
+
+# The whole demo with its incidents, and real parts such as Prometheus; a test skips if its part is not installed.
+system:
+	@$(MAKE) --no-print-directory test ARGS="tests/system $(ARGS)"
+
+# The quick tests on every other supported Python of this machine, each in an environment of its own.
+pythons: $(INSTALLED)
+	@set -e; for python in $$($(BIN)/python -m tools.pythons); do \
+		$(MAKE) --no-print-directory unit PYTHON=$$python VENV=$(VENV)/$${python##*/}; \
+	done
 
 lint: $(INSTALLED)
 	$(BIN)/ruff format --check .

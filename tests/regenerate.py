@@ -7,9 +7,8 @@ import sys
 from pathlib import Path
 
 from nomad_exporter.metrics.family import Format
-from tests.support.pages import page_of
+from tests.support.pages import AT, MAX_AGE, page_of, replay
 from tests.support.recordings import Situation, situations
-from tests.support.replay import AT, MAX_AGE, replay
 
 GOLDEN = Path(__file__).parent / "golden"
 

@@ -18,8 +18,7 @@ from urllib.parse import urlsplit
 from nomad_exporter.nomad.sources import SELF, SOURCES, Reply, Source
 from tests.support.exporter import running
 from tests.support.framing import odd_request, odd_response, request_outcome, response_outcome
-from tests.support.fuzzing import STATUSES, bodies, outcome
-from tests.support.mutations import mutated
+from tests.support.fuzzing import STATUSES, bodies, mutated, outcome
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,7 +28,7 @@ MAX_GROWTH = 11.0
 
 @pytest.fixture(autouse=True)
 def _poll_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr(check, "_poll_agents")
+    monkeypatch.setattr("nomad_exporter.check.collect.poll_agents", None)
     for name in [name for name in os.environ if name.startswith("NOMAD_")]:
         monkeypatch.delenv(name)
 

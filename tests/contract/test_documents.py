@@ -20,7 +20,6 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.polling.history import PROOFS
 from nomad_exporter.polling.poller import poll
 from nomad_exporter.polling.store import Store
@@ -31,6 +30,7 @@ from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
 from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_sim.faults import FAULTS
+from tests.support.answers import FakeWire
 from tests.support.pages import page_of
 from tests.support.real_tools import require_tool
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
@@ -167,17 +167,6 @@ def test_what_each_poll_failure_proves_is_documented() -> None:
     assert {reason for reason in FailureReason if f"`{reason}`" not in section} == set()
 
 
-class Wire:
-    """An agent whose stats are those of the document."""
-
-    certificates = Certificates()
-    closures, token = 0, None
-
-    def get(self, path: str, seconds: float, body_limit: int) -> Reply:
-        [raft] = blocks("docs/architecture.md", "json")
-        return Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())
-
-
 @pytest.mark.parametrize(("path", "excerpt"), EXCERPTS, ids=[path for path, _ in EXCERPTS])
 def test_excerpt_is_in_the_code(path: str, excerpt: str) -> None:
     assert excerpt in (ROOT / path).read_text()
@@ -191,7 +180,9 @@ def test_value_arrives_on_the_page() -> None:
     at = Instant(0.0, 0.0)
     agent = Agent("s1", Address("http", "10.0.0.1", 4646))
     store = Store([agent], render_agent)
-    store.record(agent, poll(SELF, Wire(), lambda: at, 1.0))
+    [raft] = blocks("docs/architecture.md", "json")
+    wire = FakeWire({SELF.path: Reply(200, f'{{"stats": {{"nomad": {{}}, {raft}}}}}'.encode())})
+    store.record(agent, poll(SELF, wire, lambda: at, 1.0))
     lines = page_of(store.entries(), at, 45.0, Format.TEXT).decode().splitlines()
 
     assert re.findall(r"```\n(nomad_agent.*?)\n```", ARCHITECTURE)[0] in lines

@@ -12,8 +12,7 @@ from hypothesis import strategies as st
 
 from nomad_exporter.nomad.sources import SELF, SOURCES, Reply, Source
 from tests.support.framing import odd_response, response_outcome
-from tests.support.fuzzing import STATUSES, bodies, outcome
-from tests.support.mutations import KEYS, TEXTS, VALUES, mutated
+from tests.support.fuzzing import KEYS, STATUSES, TEXTS, VALUES, bodies, mutated, outcome
 from tests.support.profiles import scaled
 
 LEAVES = st.sampled_from(TEXTS) | st.sampled_from(VALUES) | st.text() | st.integers() | st.floats()

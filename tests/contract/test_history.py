@@ -27,7 +27,7 @@ from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import VERSIONS
 from tests.support.answers import REFUSED
 from tests.support.clusters import calm_cluster, followers, leader, pass_time
-from tests.support.polls import poll_wanted
+from tests.support.pages import poll_wanted
 from tests.support.sim_requests import api_request
 
 SECONDS = 4.0

@@ -20,6 +20,7 @@ from nomad_exporter.polling.workers import SPARE_THREADS
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, running
 from tests.support.hostile import HOSTILE, USABLE, hostile_agents
+from tests.support.profiles import scaled
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.alone
@@ -33,7 +34,7 @@ MAX_SECONDS = 1.0
 MAX_AGE = 8.0
 """Maximum seconds since the last successful poll of a healthy agent: four intervals."""
 
-POLLS = 1000
+POLLS = scaled(1000)
 """Number of polls between two measurements of the exporter's resources."""
 
 MAX_GROWTH = 1.5
@@ -151,7 +152,7 @@ def test_text_page_can_be_parsed(page: Page) -> None:
 
 
 def test_openmetrics_page_can_be_parsed(exporter: Exporter) -> None:
-    families = list(parse_openmetrics(scrape(exporter, accept=OPENMETRICS).text))  # type: ignore[no-untyped-call]  # not typed
+    families = list(parse_openmetrics(scrape(exporter, accept=OPENMETRICS).text))
 
     assert {"nomad_agent_up", "nomad_exporter_poll_failing"} <= {family.name for family in families}
 

@@ -15,6 +15,7 @@ import trustme
 
 from nomad_exporter.server.protocol import MAX_CONNECTIONS
 from tests.support.exporter import Exporter, running
+from tests.support.profiles import share
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials
 
@@ -38,7 +39,10 @@ def open_files(exporter: Exporter) -> int:
     return len(list(Path("/proc", str(exporter.process.pid), "fd").iterdir()))
 
 
-@pytest.mark.parametrize("sent", [b"", b"\x16\x03\x01\x02\x00\x01"], ids=["nothing", "a part of the greeting"])
+@pytest.mark.parametrize(
+    "sent",
+    share([pytest.param(b"\x16\x03\x01\x02\x00\x01", id="a part of the greeting"), pytest.param(b"", id="nothing")]),
+)
 def test_unfinished_handshakes_delay_no_other_client(exporter: Exporter, tmp_path: Path, sent: bytes) -> None:
     url = urlsplit(exporter.url)
     before, slowest = open_files(exporter), 0.0

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.layouts import LAYOUTS, Condition, Fleet, after, fleet, watch
+from tests.support.profiles import share
 from tests.support.rule_cases import CRITICAL, WARNING
 from tests.support.rule_tests import START, Firing, RuleTest, alert_texts
 
@@ -152,7 +153,7 @@ def same_cluster_name() -> RuleTest:
 
 TESTS = {
     test.name: test
-    for test in (*(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
+    for test in (*share(to_test(name, layout) for name in INCIDENTS for layout in LAYOUTS), same_cluster_name())
 }
 
 

@@ -20,8 +20,7 @@ from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
 from tests.support.clusters import calm_cluster, pass_time
 from tests.support.model_poller import ModelTransport
-from tests.support.pages import get, handle, site_of
-from tests.support.polls import poll_wanted
+from tests.support.pages import get, handle, poll_wanted, site_of
 
 INTERVAL = 5.0
 MAX_AGE = 45.0

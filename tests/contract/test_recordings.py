@@ -21,10 +21,9 @@ from prometheus_client.parser import text_string_to_metric_families as read_text
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from tests.regenerate import AGENTS, GOLDEN, golden, golden_situations, path
-from tests.support.pages import page_of
+from tests.support.pages import AT, MAX_AGE, TIMEOUT, page_of, replay
 from tests.support.real_tools import require_tool
 from tests.support.recordings import Situation, situations
-from tests.support.replay import AT, MAX_AGE, TIMEOUT, replay
 
 Series = tuple[str, frozenset[tuple[str, str]]]
 """A metric name and its labels."""

@@ -18,6 +18,7 @@ import requests
 
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, run, running, running_as_configured
+from tests.support.profiles import share
 from tests.support.waiting import PATIENCE, eventually
 
 SERVER = "2.0.5/healthy/s1-follower"
@@ -448,7 +449,7 @@ def test_each_of_fifty_agents_gets_only_its_own_tokens(tmp_path: Path) -> None:
         rotate(0)
         with running("--config.file", str(path), env={"NOMAD_TOKEN": "of-the-environment"}) as exporter:
             eventually(lambda: is_used(0))
-            for round_, omitted in zip(itertools.count(1), (range(10), range(20, 30), range(0))):
+            for round_, omitted in zip(itertools.count(1), share((range(10), range(20, 30), range(0)))):
                 rotate(round_, omitted)
                 reload_by_signal(exporter)
                 eventually(partial(is_used, round_, omitted))

@@ -15,6 +15,7 @@ from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.render import NAMES
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import production_rules
+from tests.support.profiles import share
 from tests.support.real_tools import require_tool
 from tests.support.rule_cases import CASES, CRITICAL, STATE, WARNING, Case, flat, healthy
 from tests.support.rule_tests import (
@@ -276,7 +277,7 @@ WHOLE = [
     ),
 ]
 
-TESTS = {test.name: test for test in (*chain.from_iterable(map(situations, CASES)), *WHOLE)}
+TESTS = {test.name: test for test in share((*chain.from_iterable(map(situations, CASES)), *WHOLE))}
 
 
 pytestmark = pytest.mark.timeout(600)

@@ -17,8 +17,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.agents import RecordedAgent, free_port
-from tests.support.exporter import command, environment, running
-from tests.support.http import send
+from tests.support.exporter import command, environment, running, send
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 

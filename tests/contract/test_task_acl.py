@@ -18,8 +18,8 @@ from nomad_sim.api.acl import MONITORING
 from nomad_sim.api.application import application
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.asgi import Application, Message, Receive, Send
-from tests.support.event_loop import running_loop
 from tests.support.exporter import Exporter, running
+from tests.support.sim_cluster import running_loop
 from tests.support.sim_requests import MONITOR, api_with_acl
 from tests.support.waiting import eventually
 

@@ -12,8 +12,8 @@ import pytest
 
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.verdict import Thresholds
+from tests.support.pages import AT, replay
 from tests.support.recordings import Situation, situations
-from tests.support.replay import AT, replay
 
 VERDICTS = """
 scenario                  agent               live ready               quorum                versions

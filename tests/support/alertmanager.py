@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.support.http import send
+from tests.support.exporter import send
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 

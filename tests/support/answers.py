@@ -9,7 +9,13 @@ from typing import Any
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import AgentSelf, Check, Health, HealthAnswer, Role
+from nomad_exporter.nomad.models import (
+    AgentSelf,
+    Check,
+    Health,
+    HealthAnswer,
+    Role,
+)
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.tls import Certificates
 from tests.support.recordings import situation
@@ -19,6 +25,10 @@ START = Instant(wall=1_800_000_000.0, monotonic=5000.0)
 REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 GATEWAY = Failure(FailureReason.GATEWAY, "HTTP 502, not from Nomad", status=502)
 HEALTHY = Check(ok=True, message="ok")
+
+
+def agent(name: str = "a1") -> Agent:
+    return Agent(name, Address("http", f"{name}.example.org", 4646))
 
 
 class FakeClock:

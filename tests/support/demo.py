@@ -11,8 +11,7 @@ from dataclasses import dataclass
 
 import requests
 
-from tests.support.exporter import command, environment
-from tests.support.http import send
+from tests.support.exporter import command, environment, send
 from tests.support.waiting import PATIENCE
 
 FREE_PORTS = ("--port", "0", "--control-port", "0", "--exporter-port", "0", "--prometheus-port", "0")

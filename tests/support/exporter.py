@@ -11,11 +11,18 @@ import sys
 import threading
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 import requests
 
-from tests.support.http import send
 from tests.support.waiting import PATIENCE
+
+
+def send(method: str, url: str, **arguments: Any) -> requests.Response:
+    """Send a request and return its response."""
+    with requests.Session() as session:
+        session.trust_env = False  # pytest changes the environment while other threads would read it.
+        return session.request(method, url, timeout=PATIENCE, **arguments)
 
 
 @dataclass

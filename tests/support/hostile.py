@@ -190,7 +190,7 @@ def named(name: str) -> Mapping[str, Any]:
     answer["stats"]["raft"] |= {"state": name, "logstore_backend": name}
     tags = {"id": name, "region": name, "build": name}
     answer["member"] |= {"Name": name, "Addr": name, "Status": name, "Tags": tags}
-    return answer  # type: ignore[no-any-return]  # json.loads returns Any
+    return answer
 
 
 HEALTHY_SERVER = b'{"server":{"ok":true,"message":"ok"}}'

@@ -19,9 +19,9 @@ from nomad_sim.api.http import ApiResponse
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.agents import State
 from nomad_sim.model.cluster import Cluster
+from tests.support.answers import agent
 from tests.support.clusters import pass_time
-from tests.support.fleets import agent
-from tests.support.polls import poll_wanted
+from tests.support.pages import poll_wanted
 from tests.support.sim_requests import send
 
 TIMEOUT = 4.0

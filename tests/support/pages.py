@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from nomad_exporter.clock import Instant
@@ -14,8 +14,10 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
-from nomad_exporter.nomad.sources import HEALTH, Source
-from nomad_exporter.polling.poller import poll
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Reply, Source, enabled_sources
+from nomad_exporter.nomad.tls import Certificates
+from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.polling.poller import Poller, poll
 from nomad_exporter.polling.snapshot import Reading
 from nomad_exporter.polling.store import Entry, Store
 from nomad_exporter.server.http import Request, Respond, Response
@@ -23,8 +25,8 @@ from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.routes import responder
 from nomad_exporter.web.site import Site
-from tests.support.recordings import situation
-from tests.support.replay import RecordedWire
+from tests.support.answers import agent
+from tests.support.recordings import Situation, situation
 
 NOW = Instant(wall=1_795_500_000.0, monotonic=5_000.0)
 """The instant at which every reading of these helpers begins and ends."""
@@ -37,10 +39,6 @@ def handle(site: Site, request: Request, now: Instant) -> Response:
 
 async def ask(respond: Respond, request: Request) -> Response:
     return await respond(request)
-
-
-def agent(name: str = "a1") -> Agent:
-    return Agent(name, Address("http", f"{name}.example.org", 4646))
 
 
 def store_of(*readings: Reading[Any], name: str = "a1") -> Store[Rendered]:
@@ -90,3 +88,60 @@ def page_of(entries: Sequence[Entry[Rendered]], at: Instant, max_age: float, for
     """Return the page of a fleet of exactly these agents, without clusters, evaluated with the default thresholds."""
     fleet = [entry.snapshot for entry in entries]
     return render_page(entries, evaluate(fleet, fleet, at, Thresholds(max_age=max_age)), [], at, max_age, format)
+
+
+# Polls without a schedule, sockets or threads.
+
+
+def poll_wanted(poller: Poller, agent: Agent, sources: Iterable[Source[Any]] = SOURCES) -> None:
+    """Poll each of the sources once that is wanted, one after the other."""
+    for source in sources:
+        if poller.wants(agent, source):
+            poller.poll(agent, source)
+
+
+AT = Instant(wall=1_800_000_000.0, monotonic=1000.0)
+"""The instant of all polls and of the scrape."""
+
+TIMEOUT = 4.0
+MAX_AGE = 45.0
+ADDRESS = Address("http", "127.0.0.1", 4646)
+
+
+class RecordedWire:
+    """A transport that returns recorded responses, and a timeout for those that took too long."""
+
+    certificates = Certificates()
+    closures, token = 0, None
+
+    def __init__(self, situation: Situation) -> None:
+        self._situation = situation
+
+    def get(self, path: str, seconds: float, body_limit: int) -> Reply | Failure:
+        recorded = self._situation.answer(path)
+        if recorded.status is None or recorded.seconds > seconds:
+            return Failure(FailureReason.TIMEOUT, "recorded so")
+        return Reply(recorded.status, recorded.body)
+
+
+def replay(agents: Mapping[str, Situation]) -> tuple[Entry[Rendered], ...]:
+    """Return the entries of recorded agents, given by name, after one poll of every source.
+
+    Autopilot is polled if the recording has an answer of autopilot. Nodes are not polled.
+    """
+    fleet = [Agent(name, ADDRESS) for name in agents]
+    store = Store(fleet, render_agent)
+    wires = {each: RecordedWire(agents[each.name]) for each in fleet}
+    for each in fleet:
+        has_autopilot = AUTOPILOT.path in agents[each.name].answers
+        poller = Poller(
+            store=store,
+            find_wire=wires.get,
+            tokens=Tokens(lambda: AT),
+            clock=lambda: AT,
+            seconds=TIMEOUT,
+            sources=[source for source in enabled_sources(autopilot=has_autopilot) if source is not NODES],
+            on_changes=lambda *_: None,
+        )
+        poll_wanted(poller, each)
+    return store.entries()

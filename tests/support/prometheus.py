@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from tests.support.http import send
+from tests.support.exporter import send
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 

@@ -12,8 +12,7 @@ from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, Reply
 from nomad_sim.api.routes import NomadApi, handle
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import NEWEST, Version
-from tests.support.clusters import calm_cluster, client_setups, elected_cluster, pass_time, server_setups
-from tests.support.prepared import prepared
+from tests.support.clusters import calm_cluster, client_setups, elected_cluster, pass_time, prepared, server_setups
 
 MANAGER = "00000000-0000-4000-8000-000000000001"
 AGENT_READER = "00000000-0000-4000-8000-000000000002"

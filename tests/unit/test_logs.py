@@ -191,10 +191,10 @@ class Pipe:
     """A pipe as standard error, and the lines queue that writes to it."""
 
     def __init__(self) -> None:
-        self._reading, self._writing = os.pipe()
+        self._reading, self.writing = os.pipe()
         self._null = os.open(os.devnull, os.O_RDONLY)
-        fcntl.fcntl(self._writing, fcntl.F_SETPIPE_SZ, 4096)
-        self.handler = logs.LineQueue(self._writing)
+        fcntl.fcntl(self.writing, fcntl.F_SETPIPE_SZ, 4096)
+        self.handler = logs.LineQueue(self.writing)
 
     def log(self, text: str) -> None:
         self.handler.handle(logging.makeLogRecord({"msg": text}))
@@ -253,7 +253,7 @@ def test_line_to_a_closed_pipe_is_dropped(pipe: Pipe) -> None:
 
 
 def test_nonblocking_pipe_loses_no_line(pipe: Pipe) -> None:
-    os.set_blocking(pipe._writing, False)
+    os.set_blocking(pipe.writing, False)
     for number in range(100):
         pipe.log(f"{number} " + "x" * 100)
 

@@ -27,7 +27,8 @@ from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
-from tests.support.pages import NOW, agent, failed, fleet, get, handle, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 
 HEALTHY = [f"2.0.5/healthy/{name}" for name in ("s1-follower", "s2-leader", "s3-follower", "c1-client")]
 OTHERS = ["2.0.5/no-leader/s3-follower", "2.0.5/frozen/s1-follower"]

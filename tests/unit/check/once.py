@@ -9,8 +9,8 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.report import Report
 from nomad_exporter.verdicts.verdict import Thresholds
-from tests.support.answers import HEALTHY, health
-from tests.support.fleets import AT, Fleet, after_poll, agent, gossip, raft, self_answer
+from tests.support.answers import HEALTHY, agent, health
+from tests.support.fleets import AT, Fleet, after_poll, gossip, raft, self_answer
 
 ONCE = Thresholds(health_interval=3600.0, max_age=10800.0, failure_threshold=1)
 """The thresholds of the command."""

@@ -20,6 +20,8 @@ from nomad_exporter.polling.snapshot import Snapshot
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.slow  # Real threads and timeouts.
+
 FOLLOWER, LEADER, CLIENT = "2.0.5/healthy/s1-follower", "2.0.5/healthy/s2-leader", "2.0.5/healthy/c1-client"
 LEADERLESS = "2.0.5/no-leader/s3-follower"
 

@@ -16,8 +16,8 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.verdict import Thresholds, describe
-from tests.support.answers import GATEWAY, HEALTHY, REFUSED, health
-from tests.support.fleets import AT, NO_LEADER, after_poll, agent, autopilot, client, cluster, self_answer
+from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
+from tests.support.fleets import AT, NO_LEADER, after_poll, autopilot, client, cluster, self_answer
 from tests.unit.check.once import (
     ALL,
     DENIED,

@@ -27,7 +27,8 @@ from nomad_exporter.nomad.models import (
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.polling.snapshot import Reading
 from nomad_exporter.polling.store import Store
-from tests.support.pages import NOW, agent, failed, fleet, page_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, page_of
 
 MAX_AGE = 45.0
 HEALTHY = HealthAnswer(200, {Role.SERVER: Check(ok=True, message="ok")})

@@ -13,7 +13,8 @@ from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.polling.history import Transition
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.transitions import apply
-from tests.support.pages import NOW, agent, failed, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, store_of
 
 
 def own(**stats: str) -> Reading[Any]:

@@ -20,6 +20,8 @@ from nomad_exporter.nomad.credentials import SharedCredentials
 from tests.support.transports import fresh_credentials
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.slow  # Real threads and timeouts.
+
 
 @pytest.fixture
 def token_file(tmp_path: Path) -> Path:

@@ -40,7 +40,7 @@ from tests.support.transports import (
     transport,
     unusable,
 )
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
@@ -559,15 +559,14 @@ def test_transport_to_another_agent_of_the_same_name_is_not_found() -> None:
     assert find_transport({"s1": wire}, before) is None
 
 
-def test_close_leaves_no_socket_open() -> None:
+def test_close_leaves_no_socket_open():
     with RecordedAgent(SERVER) as agent:
         wire = Transport(Agent("s1", agent.address), fresh_credentials(), Network())
+        before = {*Path("/proc/self/fd").iterdir()}
         wire.get(SELF.path, PATIENCE)
-        assert wire._connections
-        (sock,) = wire._connections.open_sockets
         wire.close()
 
-    assert sock.fileno() == -1
+        eventually(lambda: len({*Path("/proc/self/fd").iterdir()}) <= len(before))
 
 
 def test_close_ends_a_hanging_request_without_retry() -> None:

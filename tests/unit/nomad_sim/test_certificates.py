@@ -25,7 +25,7 @@ from nomad_sim.certificates import (
     server_context,
 )
 from nomad_sim.setup import Setup, Tls
-from tests.support.event_loop import EventLoop, running_loop
+from tests.support.sim_cluster import EventLoop, running_loop
 from tests.support.waiting import PATIENCE
 
 HOSTS = ("127.0.0.1", "::1", "10.1.2.3", "nomad.example.org")

@@ -34,7 +34,7 @@ from nomad_sim.listener import (
 )
 from nomad_sim.setup import Tls
 from nomad_sim.sockets import ListenError, listen
-from tests.support.event_loop import EventLoop, running_loop
+from tests.support.sim_cluster import EventLoop, running_loop
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.

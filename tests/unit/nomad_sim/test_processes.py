@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -82,13 +83,15 @@ def test_program_that_ignores_sigterm_is_killed(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(processes, "STOP_SECONDS", 0.1)
     program = Program("python", (sys.executable, "-c", IGNORES_SIGTERM), "127.0.0.1", free_port())
 
-    async def stopped() -> int | None:
+    async def stopped() -> str:
         process = await processes.start_process(program)
         await process.stop()
         await process.stop()
-        return process._process.returncode
+        with pytest.raises(ProcessExited) as exited:
+            await process.wait_for_exit()
+        return str(exited.value)
 
-    assert asyncio.run(stopped()) in (-9, -15)
+    assert re.search(r"code -(9|15)", asyncio.run(stopped()))
 
 
 def test_many_agents_are_polled_less_often(tmp_path: Path) -> None:
@@ -128,7 +131,8 @@ def test_reload_sends_sighup_to_running_program(tmp_path: Path) -> None:
         while not file.exists():
             await asyncio.sleep(0.01)
         process.reload()
-        await process._process.wait()
+        with pytest.raises(ProcessExited):
+            await process.wait_for_exit()
         process.reload()
         return file.read_text()
 

@@ -195,7 +195,7 @@ def test_certificate_expires_and_is_renewed(files: CertificateFiles) -> None:
             await request(before.setup, tls=tls)
         assert (await request(harness.setup(S2), tls=tls))["member"]["Name"] == S2
         assert harness.cluster.world.agents[S1].started == before.started
-        assert Path(harness.setup(S1).tls.cert_file).name == "s1.global-expired.pem"  # type: ignore[union-attr]  # the agent has TLS
+        assert Path(harness.setup(S1).tls.cert_file).name == "s1.global-expired.pem"
 
         await harness.server.renew_certificate(S1)
         assert (await request(before.setup, tls=tls))["member"]["Name"] == S1

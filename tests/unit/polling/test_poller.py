@@ -22,7 +22,7 @@ from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.store import Store
 from nomad_exporter.polling.transitions import Change, Event
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
-from tests.support.polls import poll_wanted
+from tests.support.pages import poll_wanted
 
 SECONDS = 4.0
 

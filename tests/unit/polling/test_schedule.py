@@ -14,6 +14,8 @@ from nomad_exporter.polling.timetable import PollJob
 from tests.support.schedules import Calls, RecordingHandler, ScheduleRunner
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = pytest.mark.slow  # Real threads and intervals.
+
 HOUR = 3600.0
 
 

@@ -92,7 +92,7 @@ def test_snapshot_is_immutable() -> None:
     snapshot = after(*map(reading, ANSWERS))
 
     with pytest.raises(AttributeError):
-        snapshot.states = {}  # type: ignore[misc]  # the assignment must fail
+        snapshot.states = {}
 
 
 def test_states_are_in_the_order_of_sources() -> None:

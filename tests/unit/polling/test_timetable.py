@@ -257,28 +257,23 @@ def test_job_runs_soon_after_it_is_wanted(unwanted: float, delay: float) -> None
 # New, changed and removed jobs.
 
 
-def due_in(timetable: Timetable, name: str) -> float:
-    return timetable._jobs[name].due - START
-
-
-def test_new_jobs_are_ramped_up() -> None:
+def test_new_jobs_are_ramped_up():
     timetable = Timetable()
     timetable.replace(new_jobs(range(2 * RAMP_PER_SECOND + 1)), START)
 
-    assert due_in(timetable, "s0") == 0.0
-    assert due_in(timetable, f"s{RAMP_PER_SECOND}") == pytest.approx(1.0)
-    assert due_in(timetable, f"s{2 * RAMP_PER_SECOND}") == pytest.approx(2.0)
+    assert [len(timetable.take(START + second)) for second in range(3)] == [1, RAMP_PER_SECOND, RAMP_PER_SECOND]
 
 
 def test_ramp_is_for_new_jobs_only() -> None:
     simulation = Simulation(new_jobs(range(1000))).run(30)
     simulation.timetable.replace(new_jobs(range(1001), interval=4.0), simulation.now)
 
-    assert simulation.timetable._jobs["s1000"].due == simulation.now
+    assert "s1000" in {each.job.name for each in simulation.timetable.take(simulation.now)}
 
 
 @pytest.mark.parametrize("number", [1500, 5000])
 @pytest.mark.parametrize(("before", "after"), [(5.0, 4.0), (4.0, 5.0), (60.0, 5.0), (5.0, 60.0)])
+@pytest.mark.slow
 def test_changed_interval_leaves_no_gap(number: int, before: float, after: float) -> None:
     simulation = Simulation(new_jobs(range(number), before)).run(2 * before + number / RAMP_PER_SECOND, beat=0.1)
     simulation.timetable.replace(new_jobs(range(number), after), simulation.now)
@@ -291,26 +286,23 @@ def test_changed_interval_keeps_the_backoff() -> None:
     simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
     simulation.timetable.replace([new_job(interval=4.0)], simulation.now)
 
-    assert simulation.timetable._jobs["s1 health"].hung_runs >= 3
+    (scheduled,) = simulation.timetable.take(simulation.now + 60)
+    assert scheduled.hung_runs >= 3
 
 
 def test_changed_target_ends_the_backoff() -> None:
     simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
     simulation.timetable.replace([new_job(target="other")], simulation.now)
 
-    scheduled = simulation.timetable._jobs["s1 health"]
+    (scheduled,) = simulation.timetable.take(simulation.now + 5.0)
     assert scheduled.hung_runs == 0
-    assert scheduled.due - simulation.now <= 5.0
 
 
-def test_same_job_continues_unchanged() -> None:
-    simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
-    scheduled = simulation.timetable._jobs["s1 health"]
-    before = scheduled.due, scheduled.hung_runs
-    simulation.timetable.replace([new_job()], simulation.now)
+def test_same_job_continues_unchanged():
+    reloaded, untouched = (Simulation([new_job()], lambda _: (4.0, HUNG)).run(60) for _ in range(2))
+    reloaded.timetable.replace([new_job()], reloaded.now)
 
-    assert simulation.timetable._jobs["s1 health"] is scheduled
-    assert (scheduled.due, scheduled.hung_runs) == before
+    assert reloaded.run(90).runs == untouched.run(90).runs
 
 
 def test_changed_job_does_not_wait_for_its_running_predecessor() -> None:

@@ -84,31 +84,7 @@ def test_calls_that_wait_delay_no_other_call(workers: Workers) -> None:
     gate.open()
 
 
-def test_call_that_has_waited_goes_on_before_a_new_one(workers: Workers) -> None:
-    waited, gate, order, done = Gate(), Gate(), list[str](), Calls()
-
-    def wait() -> None:
-        with workers.waiting():
-            waited()
-        order.append("waited")
-        done()
-
-    def run() -> None:
-        order.append("new")
-        done()
-
-    workers.submit(wait, gate, run)
-    assert waited.entered.wait_for(1)
-    assert gate.entered.wait_for(1)
-    waited.open()
-    eventually(lambda: workers._returning)
-    gate.open()
-
-    assert done.wait_for(2)
-    assert order == ["waited", "new"]
-
-
-def test_exception_while_waiting_keeps_the_turns(workers: Workers) -> None:
+def test_exception_while_waiting_keeps_the_slot(workers: Workers) -> None:
     caught, calls = Calls(), Calls()
 
     def wait() -> None:
@@ -121,7 +97,6 @@ def test_exception_while_waiting_keeps_the_turns(workers: Workers) -> None:
 
     assert caught.wait_for(3)
     assert calls.wait_for(1)
-    eventually(lambda: workers._is_free)
 
 
 def test_idle_thread_is_used_again(workers: Workers) -> None:
@@ -129,7 +104,6 @@ def test_idle_thread_is_used_again(workers: Workers) -> None:
     for _ in range(20):
         workers.submit(calls)
         assert calls.wait_for(1)
-        eventually(lambda: len(workers._idle) == 1)
 
     assert threads() == 1
 

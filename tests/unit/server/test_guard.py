@@ -21,7 +21,7 @@ async def respond(_: Request) -> Response:
 
 def ask(guard: Guard, authorization: str = "") -> Response:
     headers = {"authorization": authorization} if authorization else {}
-    return asyncio.run(guard.protect(respond)(Request("GET", "/", headers=headers)))  # type: ignore[arg-type]  # a coroutine
+    return asyncio.run(guard.protect(respond)(Request("GET", "/", headers=headers)))
 
 
 def basic(credentials: str) -> str:

@@ -15,13 +15,12 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.changes import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
 from nomad_exporter.verdicts.cluster import ClusterStatus
-from tests.support.answers import REFUSED
+from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     Fleet,
     after_poll,
-    agent,
     client,
     cluster,
     dead,

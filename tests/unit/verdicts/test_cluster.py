@@ -23,13 +23,12 @@ from nomad_exporter.verdicts.cluster import (
 )
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import VerdictReason
-from tests.support.answers import REFUSED
+from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     Fleet,
     after_poll,
-    agent,
     client,
     cluster,
     dead,

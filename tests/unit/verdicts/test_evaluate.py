@@ -19,7 +19,7 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.evaluate import evaluate, evaluate_agent, server_quorums
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds
-from tests.support.answers import HEALTHY, REFUSED, health
+from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
     GOSSIP,
@@ -27,7 +27,6 @@ from tests.support.fleets import (
     WITH_AUTOPILOT,
     Fleet,
     after_poll,
-    agent,
     autopilot,
     client,
     cluster,

@@ -11,8 +11,7 @@ from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_states
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import REFUSED, START
-from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT
-from tests.support.timelines import Timeline
+from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT, Timeline
 
 ALL = {"s1", "s2", "s3"}
 

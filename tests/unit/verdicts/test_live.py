@@ -15,8 +15,8 @@ from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.verdicts.live import live
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict
-from tests.support.answers import GATEWAY, REFUSED
-from tests.support.fleets import AT, THRESHOLDS, agent, client, cluster, cut_off, leaderless, reading
+from tests.support.answers import GATEWAY, REFUSED, agent
+from tests.support.fleets import AT, THRESHOLDS, client, cluster, cut_off, leaderless, reading
 
 HEALTHY = cluster(1)["s1"]
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")

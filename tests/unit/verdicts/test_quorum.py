@@ -19,14 +19,13 @@ from nomad_exporter.verdicts.evidence import EvidenceSource
 from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER, QuorumState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds
-from tests.support.answers import GATEWAY, HEALTHY, REFUSED, health
+from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     GOSSIP,
     THRESHOLDS,
     WITH_AUTOPILOT,
     Fleet,
     after_poll,
-    agent,
     autopilot,
     cluster,
     cut_off,

@@ -120,14 +120,14 @@ def test_leader_at_another_address_is_found_by_its_id() -> None:
     fleet = with_leader_at("10.0.9.9:4647")
 
     assert set(reasons(fleet).values()) == {VerdictReason.OK}
-    assert evaluate_fleet(fleet)["s2"].quorum_state.leader == "s1"  # type: ignore[union-attr]  # It has a state.
+    assert evaluate_fleet(fleet)["s2"].quorum_state.leader == "s1"
 
 
 def test_leader_unknown_to_gossip_is_found_by_its_claim() -> None:
     fleet = {name: without(server, MEMBERS) for name, server in with_leader_at("10.0.9.9:4647").items()}
     alone = {"s1": after_poll(fleet["s1"], SELF, self_answer(1, raft(1, 2, 3), texts={"nomad.leader_addr": "x:4647"}))}
 
-    assert evaluate_fleet(alone)["s1"].quorum_state.leader == "s1"  # type: ignore[union-attr]  # It has a state.
+    assert evaluate_fleet(alone)["s1"].quorum_state.leader == "s1"
 
 
 def test_elected_leader_is_that_of_the_newest_term() -> None:

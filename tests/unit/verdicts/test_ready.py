@@ -16,12 +16,11 @@ from nomad_exporter.polling.transitions import apply
 from nomad_exporter.verdicts.ready import apply_lag, ready
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict
-from tests.support.answers import HEALTHY, REFUSED, health
+from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     after_poll,
-    agent,
     client,
     cluster,
     cut_off,

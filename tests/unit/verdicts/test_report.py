@@ -14,7 +14,8 @@ from nomad_exporter.verdicts.output import summarize, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, ages, build_report, check_state, details
 from nomad_exporter.verdicts.verdict import Verdict
-from tests.support.fleets import AT, after_poll, agent, client, cluster, dead, evaluate_fleet, leaderless
+from tests.support.answers import agent
+from tests.support.fleets import AT, after_poll, client, cluster, dead, evaluate_fleet, leaderless
 
 EXPIRED = Failure(FailureReason.TLS, "certificate has expired")
 

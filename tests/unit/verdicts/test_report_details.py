@@ -11,14 +11,13 @@ from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import age, ages, details
 from nomad_exporter.verdicts.verdict import Thresholds
-from tests.support.answers import HEALTHY, REFUSED, health
+from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     WITH_AUTOPILOT,
     Fleet,
     after_poll,
-    agent,
     autopilot,
     client,
     cluster,

@@ -13,12 +13,11 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Sourc
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.verdicts.view import View, authoritative_view, build_view, is_healthy
-from tests.support.answers import GATEWAY, HEALTHY, REFUSED, health
+from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,
     THRESHOLDS,
     after_poll,
-    agent,
     autopilot,
     client,
     cluster,

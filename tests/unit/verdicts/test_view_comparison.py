@@ -12,10 +12,9 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.view import View, authoritative_view, group_by_cluster, has_conflict, has_lasting_conflict
-from tests.support.answers import HEALTHY, health
+from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     after_poll,
-    agent,
     cluster,
     dead,
     gossip,

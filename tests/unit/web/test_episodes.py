@@ -12,7 +12,8 @@ from nomad_exporter.polling.transitions import EVENTS, LineKind
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
 from nomad_exporter.web.episodes import build_episodes
 from nomad_exporter.web.texts import Names
-from tests.support.pages import NOW, agent, fleet, recorded
+from tests.support.answers import agent
+from tests.support.pages import NOW, fleet, recorded
 
 KINDS: Mapping[str, LineKind] = dict([*EVENTS.items(), *VERDICT_EVENTS.values()])
 

@@ -17,8 +17,9 @@ from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict
-from nomad_exporter.web.health import MAX_FAILING, verdict
-from tests.support.fleets import AT, THRESHOLDS, agent, client, cluster, dead, leaderless
+from nomad_exporter.web.health import MAX_FAILING
+from tests.support.answers import agent
+from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead, leaderless
 from tests.support.pages import get, handle, site_of
 
 every_question = pytest.mark.parametrize("question", Question)
@@ -328,9 +329,3 @@ def test_thresholds_of_the_site_are_used() -> None:
 
     assert response("/health/live", [silent]).status_code == 200
     assert response("/health/live", [silent], thresholds=Thresholds(failure_threshold=1)).status_code == 503
-
-
-def test_path_returns_the_page() -> None:
-    site = site_of(FixedStore(HEALTHY.values()), THRESHOLDS)
-
-    assert verdict(Question.LIVE, site, get("/health/live"), AT) == response("/health/live", HEALTHY.values())

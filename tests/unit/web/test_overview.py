@@ -20,7 +20,8 @@ from nomad_exporter.web.overview import MAX_ROWS, Overview, Selection, build_ove
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, FailedPoll
 from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.texts import Moment
-from tests.support.pages import NOW, agent, failed, fleet, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]

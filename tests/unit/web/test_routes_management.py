@@ -13,7 +13,8 @@ from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import Response, text
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web import routes
-from tests.support.pages import NOW, agent, failed, fleet, get, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, get, recorded, site_of, store_of
 
 
 def healthy(store: Store[Rendered], now: Instant) -> Response:

@@ -16,7 +16,8 @@ from nomad_exporter.nomad.sources import SELF, SOURCES
 from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import HTTPError, Response
 from nomad_exporter.web.scrape import accepts_gzip, preferred_format, scrape
-from tests.support.pages import NOW, agent, get, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, get, recorded, site_of, store_of
 
 PROMETHEUS_2 = (
     "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,"

@@ -22,7 +22,8 @@ from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.episodes import MAX_CHANGES
-from tests.support.pages import NOW, agent, failed, fleet, get, handle, health, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]

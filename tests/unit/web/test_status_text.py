@@ -9,7 +9,8 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.polling.store import Store
 from nomad_exporter.web.status_text import MAX_WIDTH
-from tests.support.pages import NOW, agent, failed, fleet, get, handle, recorded, site_of, store_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]

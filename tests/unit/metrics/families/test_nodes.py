@@ -12,7 +12,8 @@ from nomad_exporter.nomad.sources.nodes import Node, Nodes
 from nomad_exporter.polling.budget import Budget
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.store import Store
-from tests.support.pages import NOW, agent, get, handle, recorded, site_of
+from tests.support.answers import agent
+from tests.support.pages import NOW, get, handle, recorded, site_of
 from tests.support.recordings import read_nodes
 
 LEADER, FOLLOWER = "2.0.5/healthy/s2-leader", "2.0.5/healthy/s1-follower"

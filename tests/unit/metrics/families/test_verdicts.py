@@ -15,9 +15,9 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.verdicts.evaluate import evaluate_agent
 from nomad_exporter.verdicts.verdict import Thresholds
+from tests.support.answers import agent as agent_called
 from tests.support.fleets import AT as FLEET_AT
 from tests.support.fleets import Fleet, after_poll, client, cluster, dead, evaluate_fleet, leaderless
-from tests.support.fleets import agent as agent_called
 from tests.unit.metrics.rendering import render_lines
 
 AT = Instant(wall=1_000_000.0, monotonic=50.0)

@@ -133,6 +133,7 @@ def test_invalid_debug_value_is_0(debug: str) -> None:
         ("?seconds=٣", 1.0),
     ],
 )
+@pytest.mark.slow
 def test_timed_profile_takes_the_requested_seconds(name: str, query: str, seconds: float) -> None:
     api = api_with_debug("s1")
     response, waited = wait_for_response(api, "s1.global", f"GET /v1/agent/pprof/{name}{query}", timeout=70.0)

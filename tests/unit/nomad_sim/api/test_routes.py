@@ -66,6 +66,7 @@ def test_unknown_path_is_an_empty_404(path: str) -> None:
 
 @pytest.mark.parametrize("line", ["GET /v1/agent/self", "GET /v1/agent/health", "PUT /v1/agent/self", "GET /nothing"])
 @pytest.mark.parametrize("name", ["s1.global", "c1"])
+@pytest.mark.slow
 def test_paused_agent_does_not_respond(name: str, line: str) -> None:
     api = NomadApi(with_clients())
     api.cluster.pause(name)

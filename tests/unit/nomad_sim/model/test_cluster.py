@@ -18,6 +18,7 @@ from nomad_sim.versions import VERSIONS
 from tests.support.clusters import (
     calm_cluster,
     client_of,
+    copied,
     followers,
     leader,
     leaders,
@@ -30,7 +31,6 @@ from tests.support.clusters import (
     suffrage,
     time_until,
 )
-from tests.support.prepared import copied
 from tests.support.profiles import scaled
 
 pytestmark = pytest.mark.slow  # Minutes of simulated time.

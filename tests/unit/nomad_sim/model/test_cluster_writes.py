@@ -21,6 +21,8 @@ from tests.support.clusters import (
     takes_writes,
 )
 
+pytestmark = pytest.mark.slow  # Minutes of simulated time.
+
 Inject = Callable[[Cluster, str], None]
 
 SERVER_FAULTS = (Cluster.fill_disk, Cluster.hang_state_machine, Cluster.overload)
