@@ -16,12 +16,11 @@ import requests
 from nomad_exporter.credential_files import read as read_credential
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.credentials import SharedCredentials
-from nomad_exporter.nomad.errors import classify
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.tls import Trust
-from nomad_exporter.nomad.transport import Transport
+from nomad_exporter.nomad.transport import Transport, classify
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
 from tests.support.transports import (
     CLOSED,
