@@ -142,11 +142,8 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     snapshot, labels = rendered.snapshot, rendered.labels
     answer: Any = snapshot[source].answer
     samples = [(family, unique_samples(family, answer)) for family in ANSWERS[source]]
-    stats = (
-        {header.name: (header, value) for header, value in unknown(answer, snapshot.kinds) if header.name not in NAMES}
-        if isinstance(answer, AgentSelf)
-        else {}
-    )
+    unknown_stats = unknown(answer, snapshot.kinds) if isinstance(answer, AgentSelf) else ()
+    stats = {header.name: (header, value) for header, value in unknown_stats if header.name not in NAMES}
     keys: list[SeriesKey] = [(family.name, values) for family, unique in samples if family.labels for values in unique]
     keys += [(name, ()) for name in stats]
     series = rendered.series.admit(keys, snapshot[source].answered or _NEVER)

@@ -219,7 +219,7 @@ def classify(error: BaseException, seconds: float) -> Failure:
         for kind, reason, detail in FAILURES:
             if isinstance(link, kind):
                 tls_detail = _TLS_DETAILS.get(str(getattr(link, "reason", None)), "TLS handshake failed")
-                timeout, to_connect = (durations.text(seconds), durations.text(connect_timeout(seconds)))
+                timeout, to_connect = durations.text(seconds), durations.text(connect_timeout(seconds))
                 text = detail.format(error=link, tls_detail=tls_detail, timeout=timeout, connect_timeout=to_connect)
                 file = link.file if isinstance(link, CredentialError) else ""
                 status = link.status if isinstance(link, GatewayError) else 0

@@ -162,18 +162,14 @@ class Snapshot(Struct, frozen=True):
     def after(self, reading: Reading[A]) -> Snapshot:
         """Return the snapshot with ``reading`` added."""
         failures = self._count_failures(reading)
-        ended = (
-            self.last_poll_ended
-            if self.last_poll_ended and self.last_poll_ended.monotonic > reading.ended.monotonic
-            else reading.ended
-        )
+        last, ended = self.last_poll_ended, reading.ended
         snapshot = replace(
             self,
             states={**self.states, reading.source: self[reading.source].after(reading)},
             certificates=reading.certificates,
-            last_poll_ended=ended,
+            last_poll_ended=last if last and last.monotonic > ended.monotonic else ended,
             consecutive_failures=failures,
-            unresponsive_at=reading.ended if failures > self.consecutive_failures else self.unresponsive_at,
+            unresponsive_at=ended if failures > self.consecutive_failures else self.unresponsive_at,
             node_name=reading.node_name or self.node_name,
         )
         if isinstance(reading.outcome, AgentSelf):

@@ -204,11 +204,7 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         [each for each, own in zip(agents, roles, strict=True) if role in own] for role in (Role.SERVER, Role.CLIENT)
     )
     quorums = tuple({state.agents: state for each in servers if (state := each.quorum_state)}.values())
-    newest = min(
-        (snapshot[NODES] for snapshot in (each.snapshot for each in servers)),
-        key=lambda state: state.age(now),
-        default=None,
-    )
+    newest = min((each.snapshot[NODES] for each in servers), key=lambda state: state.age(now), default=None)
     nodes = newest.answer if newest and newest.age(now) <= thresholds.max_age else None
     return ClusterState(
         name=name,

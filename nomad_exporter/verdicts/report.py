@@ -63,14 +63,9 @@ def build_report(
     evaluation: Evaluation, question: str, now: Instant, verdict: Verdict | None = None, *, is_proven: bool = True
 ) -> Report:
     """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one."""
-    name, verdict = evaluation.snapshot.agent.name, verdict or evaluation.verdicts[Question(question)]
-    snapshot = evaluation.snapshot
-    failure = snapshot[HEALTH].failure or snapshot[SELF].failure
-    described = (
-        describe(failure)
-        if failure and verdict.reason in (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
-        else ""
-    )
+    snapshot, verdict = evaluation.snapshot, verdict or evaluation.verdicts[Question(question)]
+    name, failure = snapshot.agent.name, snapshot[HEALTH].failure or snapshot[SELF].failure
+    is_by_poll = verdict.reason in (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
     return Report(
         name,
         verdict,
@@ -78,7 +73,7 @@ def build_report(
         labels={"agent": name},
         details=details(evaluation, question),
         ages=ages(evaluation, question, now),
-        failure=described,
+        failure=describe(failure) if failure and is_by_poll else "",
     )
 
 

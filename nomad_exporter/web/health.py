@@ -60,13 +60,8 @@ def bridge(site: Site, request: Request, now: Instant) -> Response:
     problem = _health_problem(state, now, site.thresholds.max_health_age)
     if state.answer is None or problem:
         check = Check(ok=False, message=f"exporter: {problem}")
-        return _with_age(
-            _health_response(
-                503, dict.fromkeys(map(str, roles or sorted(entry.snapshot.roles)), check) or {"agent": check}
-            ),
-            state,
-            now,
-        )
+        checks = dict.fromkeys(map(str, roles or sorted(entry.snapshot.roles)), check) or {"agent": check}
+        return _with_age(_health_response(503, checks), state, now)
     answer = state.answer.stale if stale else state.answer.plain
     return _with_age(_known_health(answer, roles), state, now)
 

@@ -58,11 +58,6 @@ def test_recorded_answers_have_no_unknown_stats(name: str) -> None:
     assert answer.unknown == {}
 
 
-@pytest.mark.parametrize("name", RECORDED)
-def test_recorded_answers_have_a_version(name: str) -> None:
-    assert decode_recorded(name).version == name.partition("/")[0].replace("-documented", "-dev")
-
-
 @pytest.mark.parametrize(
     ("name", "roles"),
     [

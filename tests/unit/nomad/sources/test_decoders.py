@@ -7,8 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 import nomad_exporter
 
 MODULES = sorted(Path(nomad_exporter.__file__).parent.rglob("*.py"))
@@ -39,6 +37,8 @@ def test_threads_may_decode_for_the_first_time_together() -> None:
 
 
 # The crash above is rare, so the rule is checked too: a decoder that is built at import is safe.
-@pytest.mark.parametrize("module", MODULES, ids=lambda path: path.stem)
-def test_types_are_decoded_by_decoders_built_at_import(module: Path) -> None:
-    assert not re.search(r"json\.decode\(.*type=|^[ ]+.*\bDecoder\(", module.read_text(), re.MULTILINE)
+def test_types_are_decoded_by_decoders_built_at_import():
+    late = re.compile(r"json\.decode\(.*type=|^[ ]+.*\bDecoder\(", re.MULTILINE)
+
+    assert MODULES
+    assert [module.name for module in MODULES if late.search(module.read_text())] == []
