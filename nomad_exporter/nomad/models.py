@@ -113,7 +113,6 @@ class Members:
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
     """As in ``AgentSelf``."""
-
     is_partial: bool = False
     """Whether a listed member was left out, as it is invalid or beyond the limit."""
 

@@ -22,7 +22,7 @@ from apscheduler.triggers.base import BaseTrigger
 from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable, next_due
+from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
 from nomad_exporter.polling.workers import Workers
 
 MAX_REST_SECONDS = 5.0
@@ -157,10 +157,9 @@ class Schedule:
     def _run_beat(self) -> None:
         """Start the jobs that are due."""
         with self._lock:
-            now = self._clock().monotonic
-            jobs = self._timetable.take(now)
+            jobs = self._timetable.take(self._clock().monotonic)
             # Plan for their next runs now, or the end of each run would wake the scheduler once more.
-            self._next_runs = min((next_due(each.job, now) for each in jobs), default=math.inf)
+            self._next_runs = min((each.due + each.job.interval for each in jobs), default=math.inf)
         self._workers.submit(*(partial(self._work, scheduled) for scheduled in jobs))
         if self._workers.is_refused and (not self._was_refused):
             _log.error("cannot start a thread for polls, which will be late")

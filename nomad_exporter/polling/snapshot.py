@@ -154,6 +154,8 @@ class Snapshot(Struct, frozen=True):
     """What a server stores and applies; updated likewise."""
     contacts: Contacts = {}
     """The last contacts in the answers to ``autopilot``."""
+    news: Reading[Any] | None = None
+    """The newest reading that was more than a repeated answer to ``health``; updated by ``transitions.apply``."""
 
     def __getitem__(self, source: Source[A]) -> SourceState[A]:
         """Return the state of ``source``."""

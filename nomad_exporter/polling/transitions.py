@@ -122,7 +122,7 @@ def apply(
     changes = tuple(_changes(before, structs.replace(after, history=history), restart_proofs))
     transitions = [change.transition for change in changes if change.transition]
     counted = history.with_transitions(transitions, reading.ended)
-    return structs.replace(after, history=counted, replication=replication), changes
+    return structs.replace(after, history=counted, replication=replication, news=reading), changes
 
 
 def _repeats_health(before: Snapshot, after: Snapshot, reading: Reading[Any]) -> bool:

@@ -6,14 +6,15 @@ import logging
 import math
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
-from nomad_exporter.verdicts.evaluate import evaluate, evaluate_agent
+from nomad_exporter.verdicts.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import UNSEEN, Timeline
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, shorten
@@ -46,12 +47,14 @@ LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 class KnownAgent(NamedTuple):
     """What the newest evaluation found of an agent."""
 
-    snapshot: Snapshot
+    agent: Agent
     verdicts: Mapping[Question, Verdict]
     """The newest verdicts that rest on evidence."""
     timeline: Timeline = UNSEEN
+    news: Reading[Any] | None = None
+    """The ``news`` of the snapshot that was evaluated."""
     expires: float = -math.inf
-    """When to evaluate the agent again even without a poll, in monotonic time: answers also change by their age."""
+    """When to evaluate the agent again without news, in monotonic time: verdicts also depend on ages."""
     is_client: bool = False
 
 
@@ -131,10 +134,11 @@ def next_state(
     agents, is_comparable = {}, thresholds == before.thresholds
     for snapshot in fleet:
         known = before.agents.get(snapshot.agent.name)
-        if not (known and is_comparable and known.snapshot is snapshot and now.monotonic < known.expires):
+        is_unchanged = known and known.news is snapshot.news and known.agent is snapshot.agent
+        if not (known and is_unchanged and is_comparable and now.monotonic < known.expires):
             known = _update_agent(known, snapshot, now, thresholds)
         agents[snapshot.agent.name] = known
-    servers = [known.snapshot for known in agents.values() if not known.is_client]
+    servers = [snapshot for snapshot, known in zip(fleet, agents.values(), strict=True) if not known.is_client]
     # Most agents are clients. They matter only if a server has not reported its region.
     relevant = servers if all(snapshot.known_region for snapshot in servers) else fleet
     return FleetState(agents, update_clusters(before.clusters, relevant, polled, now, thresholds), thresholds)
@@ -151,20 +155,22 @@ def changes(before: FleetState, after: FleetState) -> Iterator[Line]:
 
 def _update_agent(before: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
     """Evaluate an agent. A verdict without evidence leaves the known verdict unchanged."""
-    before = _same_agent(before, snapshot)
+    before = _same_agent(before, snapshot.agent)
     evaluation, verdicts = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS), {**before.verdicts}
     for question, verdict in evaluation.verdicts.items():
         if not (verdict.is_assumed or verdict.reason is VerdictReason.STARTING):
             verdicts[question] = verdict
     state = evaluation.state
     timeline = before.timeline.after(state, state.tone if snapshot.is_polled else None, now)
-    expires = now.monotonic + thresholds.max_health_interval
-    return KnownAgent(snapshot, verdicts, timeline, expires, snapshot.known_roles == {Role.CLIENT})
+    # Nearly all agents are ready. Without news, only the age of an answer ends that.
+    seconds = thresholds.max_health_age if state is AgentState.READY else thresholds.max_health_interval
+    is_client = snapshot.known_roles == {Role.CLIENT}
+    return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.news, now.monotonic + seconds, is_client)
 
 
-def _same_agent(known: KnownAgent | None, snapshot: Snapshot) -> KnownAgent:
+def _same_agent(known: KnownAgent | None, agent: Agent) -> KnownAgent:
     """Return what is ``known``, or nothing if an agent with other settings had the name."""
-    return known if known and known.snapshot.agent == snapshot.agent else KnownAgent(snapshot, {})
+    return known if known and known.agent == agent else KnownAgent(agent, {})
 
 
 def verdict_changes(before: KnownAgents, after: KnownAgents) -> Iterator[Line]:
@@ -172,7 +178,7 @@ def verdict_changes(before: KnownAgents, after: KnownAgents) -> Iterator[Line]:
     for name, new in after.items():
         if new is before.get(name):
             continue
-        old = _same_agent(before.get(name), new.snapshot).verdicts
+        old = _same_agent(before.get(name), new.agent).verdicts
         for question, verdict in new.verdicts.items():
             silent = (old[question].reason,) if question in old else (VerdictReason.OK, VerdictReason.EXPORTER_STALLED)
             if verdict.reason not in silent:

@@ -12,7 +12,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import (
     LOGGED_QUESTIONS,
@@ -27,7 +27,7 @@ from nomad_exporter.verdicts.changes import (
 )
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
-from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead, leaderless, without
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, leaderless, without
 
 SERVER = cluster(1)["s1"]
 LIVE, READY = Question.LIVE, Question.READY
@@ -37,7 +37,7 @@ NO_LEADER, UNRESPONSIVE = VerdictReason.NO_LEADER, VerdictReason.UNRESPONSIVE
 
 def known(question: Question, reason: VerdictReason) -> KnownAgents:
     """Return what is known of an agent after one verdict."""
-    return {"s1": KnownAgent(SERVER, {question: Verdict(question, reason, "Any message.")})}
+    return {"s1": KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
 
 
 def lines_after(*steps: list[Snapshot], pause: float = 0.0) -> list[Line]:
@@ -77,7 +77,7 @@ def test_lines_that_differ_in_the_message_are_equal() -> None:
     lines = [
         line
         for message in ("23s ago", "24s ago")
-        for line in verdict_changes({}, {"s1": KnownAgent(SERVER, {READY: Verdict(READY, NO_LEADER, message)})})
+        for line in verdict_changes({}, {"s1": KnownAgent(SERVER.agent, {READY: Verdict(READY, NO_LEADER, message)})})
     ]
 
     assert lines[0].fields == lines[1].fields
@@ -169,3 +169,17 @@ def test_verdicts_and_clusters_are_compared() -> None:
     after = next_state(before, [leaderless(snapshot) for snapshot in fleet.values()], {"default"}, AT, THRESHOLDS)
 
     assert [line.kind.message for line in changes(before, after)] == [*["agent not ready"] * 3, "no leader"]
+
+
+def test_repeated_health_is_not_evaluated_again():
+    first = client()
+    before = next_state(FleetState(), [first], (), AT, THRESHOLDS)
+    after = next_state(before, [after_poll(first, HEALTH, first[HEALTH].answer)], (), AT + 5, THRESHOLDS)
+
+    assert after.agents["c1"] is before.agents["c1"]
+
+
+def test_late_heartbeat_is_logged_at_the_next_check():
+    first, late = client(), client(numbers={"client.heartbeat_ttl": 12.0, "client.last_heartbeat": 60.0})
+
+    assert changed([first], [after_poll(first, SELF, late[SELF].answer)]) == ["not_ready servers_unreachable"]
