@@ -16,7 +16,7 @@ from requests.adapters import HTTPAdapter
 
 from nomad_exporter.credential_files import EXHAUSTED
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
-from nomad_exporter.nomad.exchange import Dropped, Exchanged, InvalidResponse, Limits, exchange, format_request
+from nomad_exporter.nomad.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.sockets import Network, connect, remaining, resolve
 from nomad_exporter.nomad.sources.source import GATEWAY_STATUSES
 from nomad_exporter.nomad.tls import Certificates, Trust, not_after, unverified_context
@@ -46,7 +46,7 @@ class Connections(HTTPAdapter):
         """Do nothing: these connections are in place of the pools of urllib3."""
 
     def send(self, request: PreparedRequest, *_: Any, timeout: Any = None, **__: Any) -> Any:
-        """Send a request within the ``Limits`` that are its timeout, and return the complete ``Exchanged``.
+        """Send a request within the ``Limits`` that are its timeout, and return the complete response.
 
         If the agent has closed a connection that is used again, the request is sent once more.
         """
@@ -71,7 +71,7 @@ class Connections(HTTPAdapter):
         """Return the connection with the end of its age, after which the address and the certificate are read again."""
         return _Kept(sock, time.monotonic() + self._network.ages.find(self._agent.name))
 
-    def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> Exchanged:
+    def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> RawResponse:
         try:
             response = exchange(kept.sock, message, limits, self._network.waiting)
         except BaseException:

@@ -52,7 +52,7 @@ class Limits:
 
 
 @dataclass(frozen=True, slots=True)
-class Exchanged:
+class RawResponse:
     """A complete response, with names as in requests."""
 
     status_code: int
@@ -69,7 +69,7 @@ def format_request(method: str, target: str, headers: Mapping[str, str]) -> byte
     return "\r\n".join(lines).encode("latin-1")
 
 
-def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiting = nullcontext) -> Exchanged:
+def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiting = nullcontext) -> RawResponse:
     """Send ``request`` and return the response, after CONNECT without its body.
 
     Raises TimeoutError, TooManyBytes, InvalidResponse, and OSError if the connection breaks: Dropped if that is before
@@ -86,7 +86,7 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
         raise Dropped from None
     finally:
         reader.close()
-    return Exchanged(reader.status, bytes(reader.body), reader.is_reusable, reader.headers)
+    return RawResponse(reader.status, bytes(reader.body), reader.is_reusable, reader.headers)
 
 
 def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Waiting) -> None:

@@ -161,7 +161,7 @@ class Schedule:
             # Plan for their next runs now, or the end of each run would wake the scheduler once more.
             self._next_runs = min((each.due + each.job.interval for each in jobs), default=math.inf)
         self._workers.submit(*(partial(self._work, scheduled) for scheduled in jobs))
-        if self._workers.is_refused and (not self._was_refused):
+        if self._workers.is_refused and not self._was_refused:
             _log.error("cannot start a thread for polls, which will be late")
         self._was_refused = self._workers.is_refused
 

@@ -15,9 +15,9 @@ from nomad_exporter.nomad.exchange import (
     MAX_HEADERS,
     OVERHEAD_BYTES,
     Dropped,
-    Exchanged,
     InvalidResponse,
     Limits,
+    RawResponse,
     TooManyBytes,
     _Reader,
     exchange,
@@ -45,7 +45,7 @@ def limits(seconds: float = PATIENCE, body_limit: int = KIB) -> Limits:
     return Limits(time.monotonic() + seconds, body_limit)
 
 
-def receive(pair: Pair, response: bytes, request: bytes = GET) -> Exchanged:
+def receive(pair: Pair, response: bytes, request: bytes = GET) -> RawResponse:
     """Return the response that an exchange reads if the agent sends these bytes and closes the connection."""
     ours, theirs = pair
     theirs.sendall(response)
@@ -74,7 +74,7 @@ def test_request_is_sent_unchanged(pair: Pair) -> None:
     ],
 )
 def test_response_ends_where_http_says(pair: Pair, response: bytes, is_reusable: bool) -> None:
-    assert receive(pair, response) == Exchanged(200, b"body", is_reusable)
+    assert receive(pair, response) == RawResponse(200, b"body", is_reusable)
 
 
 def test_response_to_connect_ends_with_its_headers(pair: Pair) -> None:
