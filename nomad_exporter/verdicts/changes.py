@@ -43,6 +43,9 @@ DatedLine = tuple[Instant, Line]
 LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
 """The questions about an agent itself. The quorum changes for all servers of a cluster at once."""
 
+READY_INTERVALS = 4
+"""The health intervals for which a ready agent is not evaluated again; by default, ``self`` has news after three."""
+
 
 class KnownAgent(NamedTuple):
     """What the newest evaluation found of an agent."""
@@ -163,21 +166,19 @@ def _update_agent(before: KnownAgent | None, snapshot: Snapshot, now: Instant, t
     state = evaluation.state
     timeline = before.timeline.after(state, state.tone if snapshot.is_polled else None, now)
     # Nearly all agents are ready. Without news, only the age of an answer ends that.
-    seconds = thresholds.max_health_age if state is AgentState.READY else thresholds.max_health_interval
+    seconds = thresholds.max_health_interval * (READY_INTERVALS if state is AgentState.READY else 1)
     is_client = snapshot.known_roles == {Role.CLIENT}
     return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.news, now.monotonic + seconds, is_client)
 
 
 def _same_agent(known: KnownAgent | None, agent: Agent) -> KnownAgent:
     """Return what is ``known``, or nothing if an agent with other settings had the name."""
-    return known if known and known.agent == agent else KnownAgent(agent, {})
+    return known if known and (known.agent is agent or known.agent == agent) else KnownAgent(agent, {})
 
 
 def verdict_changes(before: KnownAgents, after: KnownAgents) -> Iterator[Line]:
     """Yield a line for each verdict whose reason changed; for a first verdict only if the agent has a problem."""
-    for name, new in after.items():
-        if new is before.get(name):
-            continue
+    for name, new in [(name, new) for name, new in after.items() if new is not before.get(name)]:
         old = _same_agent(before.get(name), new.agent).verdicts
         for question, verdict in new.verdicts.items():
             silent = (old[question].reason,) if question in old else (VerdictReason.OK, VerdictReason.EXPORTER_STALLED)
