@@ -4,15 +4,25 @@ from __future__ import annotations
 
 import gc
 import signal
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.support import profiles
+from tests.support.schedules import ScheduleRunner
 
 UNIT_TESTS = Path(__file__).parent / "unit"
 
 STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
+
+
+@pytest.fixture
+def runner() -> Iterator[ScheduleRunner]:
+    """Yield a runner whose schedules are stopped at the end of the test."""
+    runner = ScheduleRunner()
+    yield runner
+    runner.stop()
 
 
 def pytest_configure() -> None:

@@ -200,7 +200,8 @@ def _route(request: Request, routes: Mapping[str, Route]) -> Route:
     parameters = request.query.count("&") + 1
     if parameters > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {parameters})")
-    mistaken = [name for name in request.query_params if name != "agent" and name.lower() in SELECTORS]
-    if route.strict and mistaken:
+    names = request.query_params if route.strict else ()
+    mistaken = [name for name in names if name != "agent" and name.lower() in SELECTORS]
+    if mistaken:
         raise HTTPError(400, f"unknown parameter {mistaken[0]!r}; select agents with ?agent=NAME")
     return route

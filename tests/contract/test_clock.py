@@ -10,7 +10,7 @@ from apscheduler.schedulers import base
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.polling.timetable import PollJob
-from tests.support.schedules import Calls, ScheduleRunner, recorded_log
+from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import eventually
 
 HOUR = 3600.0
@@ -37,13 +37,6 @@ class SteppedClock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> SteppedClock:
     return SteppedClock(monkeypatch)
-
-
-@pytest.fixture
-def runner():
-    runner = ScheduleRunner()
-    yield runner
-    runner.stop()
 
 
 @pytest.fixture

@@ -20,7 +20,6 @@ from nomad_exporter.polling.workers import SPARE_THREADS
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, running
 from tests.support.hostile import HOSTILE, USABLE, hostile_agents
-from tests.support.profiles import scaled
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.alone
@@ -34,7 +33,7 @@ MAX_SECONDS = 1.0
 MAX_AGE = 8.0
 """Maximum seconds since the last successful poll of a healthy agent: four intervals."""
 
-POLLS = scaled(1000)
+POLLS = 1000
 """Number of polls between two measurements of the exporter's resources."""
 
 MAX_GROWTH = 1.5
