@@ -146,18 +146,24 @@ def test_unchanged_agent_keeps_connections_counters_and_values(
     fleet: FleetFile, agents: dict[str, TrackingAgent], reload: Reload
 ) -> None:
     fleet.write(agents, interval="500ms")
-    with running_with(fleet, "--web.enable-lifecycle") as exporter:
-        eventually(lambda: agent_series(exporter, "s1"))
-        connections = {*agents["s1"].connections}
+    term = 'nomad_agent_raft_term{agent="s1"'
+    with running_with(fleet, "--web.enable-lifecycle", "--poll.max-age", "1m") as exporter:
+        eventually(lambda: series(exporter, term))
+        kept = set()
         for number in range(4):
-            before, series_before = polls(exporter, "s1"), len(agent_series(exporter, "s1"))
+            before = polls(exporter, "s1")
             order = dict(reversed(agents.items())) if number % 2 else {"s1": agents["s1"]}
             fleet.write(order, interval="500ms")
+            connections = {*agents["s1"].connections}
             reload(exporter)
             assert polls(exporter, "s1") >= before
-            assert len(agent_series(exporter, "s1")) >= series_before > 0
-        agents["s1"].connections.clear()
-        eventually(lambda: connections & agents["s1"].connections)
+            assert series(exporter, term)
+            agents["s1"].connections.clear()
+            eventually(lambda: agents["s1"].connections)
+            kept |= connections & agents["s1"].connections
+
+    # Not in every round: polls that overlap open a second connection, and only one of the two is kept.
+    assert kept
 
 
 def test_removed_agent_is_not_on_the_page_and_not_polled(

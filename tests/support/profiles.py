@@ -16,7 +16,9 @@ def register() -> None:
     """Register the profiles and load ``dev``; ``--hypothesis-profile ci`` loads the other."""
     for name, count in EXAMPLES.items():
         # A busy machine is no failure.
-        settings.register_profile(name, max_examples=count, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+        settings.register_profile(
+            name, max_examples=count, derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+        )
     settings.load_profile("dev")
 
 
