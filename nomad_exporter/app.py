@@ -49,8 +49,12 @@ STOP_SECONDS = 0.5
 READY_SECONDS = 1.0
 """The time between two attempts to report to systemd that a start or a reload has ended."""
 
-COLLECTIONS_PER_FULL_ONE = 1000
-"""How many garbage collections of newer objects there are for each one of all objects; by default, Python has ten."""
+GC_THRESHOLDS = (700, 1, 1000)
+"""Collect new objects often, and all objects seldom; each collection stops all threads.
+
+The collector counts only the growth in objects, and polls replace theirs. By default, new objects would pile up for
+pauses of 50 ms with 5,000 agents. A full collection takes 0.4 s and finds next to nothing: polls leave no cycles.
+"""
 
 LoadConfig = Callable[[], Config]
 """Loads the configuration again. Raises ConfigError or DocumentError."""
@@ -63,8 +67,7 @@ _log = logs.get_logger(__name__)
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
-    # A full collection stops all threads, for 0.4 s with 5,000 agents. It finds next to nothing: polls leave no cycles.
-    gc.set_threshold(*gc.get_threshold()[:2], COLLECTIONS_PER_FULL_ONE)
+    gc.set_threshold(*GC_THRESHOLDS)
     log = logs.set_up(config.log_level, config.log_format)
     web = CurrentWebConfig(
         config.server.web_config_file,
