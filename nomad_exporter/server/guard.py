@@ -9,7 +9,7 @@ import os
 import ssl
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
@@ -62,7 +62,7 @@ class Guard:
         async def respond_if_allowed(request: Request) -> Response:
             config = self._get_config()
             response = await self._refuse(config, request) or await respond(request)
-            return replace(response, headers={**response.headers, **config.headers}) if config.headers else response
+            return response._replace(headers={**response.headers, **config.headers}) if config.headers else response
 
         return respond_if_allowed
 

@@ -7,9 +7,9 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from dataclasses import dataclass, field
 from email.utils import formatdate
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, lru_cache
 from http import HTTPStatus
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import parse_qs
 
 from nomad_exporter import logs
@@ -34,10 +34,6 @@ _STANDARD_HEADERS = {
 _log = logs.get_logger(__name__)
 
 
-async def _never() -> None:
-    await asyncio.Event().wait()
-
-
 @dataclass(frozen=True)
 class Request:
     """An HTTP request."""
@@ -50,8 +46,8 @@ class Request:
     """By name in lower case."""
     client: str = ""
     """The address of the client; empty for a Unix socket."""
-    left: Callable[[], Awaitable[None]] = field(default=_never, compare=False)
-    """Returns once the client has closed its connection."""
+    closed: asyncio.Future[None] | None = None
+    """Done once the connection is closed; None if the server does not tell."""
 
     @cached_property
     def query_params(self) -> Mapping[str, list[str]]:
@@ -59,14 +55,13 @@ class Request:
         return parse_qs(self.query, keep_blank_values=True) if self.query else {}
 
 
-@dataclass(frozen=True, slots=True)
-class Response:
+class Response(NamedTuple):
     """An HTTP response; its ``headers`` are added to the standard headers, or replace them."""
 
     status_code: int
     body: bytes
     media_type: str = TEXT
-    headers: Mapping[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str] = {}
 
     @property
     def all_headers(self) -> Mapping[str, str]:
@@ -111,8 +106,8 @@ def serialize_last(response: Response) -> bytes:
 def request_response(respond: Respond) -> Application:
     """Return the ASGI application that sends the responses of ``respond``."""
 
-    async def serve(scope: Message, receive: Receive, send: Send) -> None:
-        request = _request(scope, receive)
+    async def serve(scope: Message, _: Receive, send: Send) -> None:
+        request = _request(scope)
         response = await _respond_safely(respond, request)
         headers = [(name.lower().encode(), value.encode("latin-1")) for name, value in response.all_headers.items()]
         headers.append((b"date", _format_date(int(time.time()))))
@@ -127,20 +122,14 @@ def _format_date(second: int) -> bytes:
     return formatdate(second, usegmt=True).encode()
 
 
-def _request(scope: Message, receive: Receive) -> Request:
+def _request(scope: Message) -> Request:
     values: dict[str, list[str]] = {}
     for name, value in scope["headers"]:
         values.setdefault(name.decode("latin-1"), []).append(value.decode("latin-1"))
     headers = {name: ", ".join(repeated) for name, repeated in values.items()}
     client, _ = scope.get("client") or ("", 0)
     query = scope["query_string"].decode("latin-1")
-    return Request(scope["method"], scope["path"], query, headers, client, partial(_wait_for_end, receive))
-
-
-async def _wait_for_end(receive: Receive) -> None:
-    """Read and discard the body of a request until the client has closed the connection."""
-    while (await receive())["type"] != "http.disconnect":
-        pass
+    return Request(scope["method"], scope["path"], query, headers, client, scope.get("state", {}).get("closed"))
 
 
 async def _respond_safely(respond: Respond, request: Request) -> Response:

@@ -57,7 +57,10 @@ class Lane(Generic[T]):
         self._worker = self._worker or asyncio.create_task(self._work())
         call.waiting += 1
         try:
-            return await _unless_left(call.result, request)
+            await asyncio.wait((call.result, request.closed or call.result), return_when=asyncio.FIRST_COMPLETED)
+            if not call.result.done():
+                raise ClientLeft
+            return call.result.result()
         finally:
             call.waiting -= 1
             if not call.waiting and self._next.get(key) is call:
@@ -92,15 +95,3 @@ class Lane(Generic[T]):
                 del self._next[key]  # A later request needs a later result.
                 return call
         return None
-
-
-async def _unless_left(result: asyncio.Future[T], request: Request) -> T:
-    """Return the result. Raises ClientLeft if the client leaves before it."""
-    leaving = asyncio.ensure_future(request.left())
-    try:
-        await asyncio.wait((result, leaving), return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        leaving.cancel()
-    if not result.done():
-        raise ClientLeft
-    return result.result()

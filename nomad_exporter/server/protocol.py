@@ -127,6 +127,7 @@ class Protocol(HttpToolsProtocol):
         """
         self._socket, self.host, self._is_current = client, host, is_current
         self.began = self.loop.time()
+        self.app_state["closed"] = self.loop.create_future()  # The application finds it in the scope of each request.
         self.connections.add(self)
         surplus = find_surplus(cast(Collection[Protocol], self.connections), self, self.max_connections)
         if surplus:
@@ -162,6 +163,7 @@ class Protocol(HttpToolsProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._stop_timer()
         self._stop_write_timer()
+        self.app_state["closed"].set_result(None)
         super().connection_lost(exc)
 
     @property
@@ -214,6 +216,9 @@ class Protocol(HttpToolsProtocol):
             self.cycle.keep_alive = False
         if len(self.pipeline) > MAX_PIPELINED:
             self._refuse(None)
+
+    def on_body(self, _: bytes) -> None:
+        """Discard the body. uvicorn would keep it, stop reading, and so miss that the client leaves."""
 
     def on_message_complete(self) -> None:
         self._awaits_head = True

@@ -77,8 +77,8 @@ def without_details(respond: Respond) -> Respond:
     async def respond_briefly(request: Request) -> Response:
         response = await respond(request)
         if response.media_type != JSON:
-            return replace(response, body=f"{responses.get(response.status_code, '')}\n".encode())
-        return replace(response, body=json.dumps(_public(json.loads(response.body))).encode() + b"\n")
+            return response._replace(body=f"{responses.get(response.status_code, '')}\n".encode())
+        return response._replace(body=json.dumps(_public(json.loads(response.body))).encode() + b"\n")
 
     return respond_briefly
 

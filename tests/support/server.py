@@ -35,6 +35,9 @@ async def application(scope, receive, send):
     await send({"type": "http.response.body", "body": b"begun ", "more_body": True})
     if scope["path"] == "/endless":
         await asyncio.Event().wait()
+    if scope["path"] == "/until-closed":
+        await scope["state"]["closed"]
+        print("closed", flush=True)
     if scope["path"] == "/large":
         await send({"type": "http.response.body", "body": bytes(5_000_000), "more_body": True})
     if scope["path"] == "/bodiless":

@@ -61,10 +61,10 @@ def test_text_is_one_printable_line(character: str) -> None:
 
 
 def exchange(
-    response: Response, method: str = "GET", query: bytes = b"", headers: Iterable[tuple[bytes, bytes]] = ()
+    response: Response, method: str = "GET", query: bytes = b"", headers: Iterable[tuple[bytes, bytes]] = (), **more
 ) -> tuple[Request, Message, Message]:
     """Return the request that a handler receives, and the two messages that send its response: start and body."""
-    scope = {"type": "http", "method": method, "path": "/page", "query_string": query, "headers": [*headers]}
+    scope = {"type": "http", "method": method, "path": "/page", "query_string": query, "headers": [*headers], **more}
     received: list[Request] = []
     sent: list[Message] = []
 
@@ -118,28 +118,12 @@ def test_request_is_read_from_the_scope() -> None:
     assert request == Request("GET", "/page", "type=client", {"accept": "*/*", "x-odd": "ÿ"})
 
 
-def test_request_knows_its_client_and_when_it_leaves() -> None:
-    async def run() -> Request:
-        messages = iter([{"type": "http.request"}, {"type": "http.disconnect"}])
-        requests: list[Request] = []
+def test_request_knows_its_client_and_the_end_of_its_connection():
+    closed = object()
 
-        async def respond(request: Request) -> Response:
-            requests.append(request)
-            await request.left()
-            return text(200, "")
+    request, _, _ = exchange(text(200, ""), client=("10.0.0.1", 0), state={"closed": closed})
 
-        async def receive() -> Message:
-            return next(messages)
-
-        async def send(_: Message) -> None:
-            """Discard the response."""
-
-        scope = {"method": "GET", "path": "/", "query_string": b"", "headers": [], "client": ("10.0.0.1", 0)}
-        await request_response(respond)(scope, receive, send)
-        assert next(messages, None) is None
-        return requests[0]
-
-    assert asyncio.run(run()).client == "10.0.0.1"
+    assert (request.client, request.closed) == ("10.0.0.1", closed)
 
 
 def test_undecodable_query_is_accepted() -> None:

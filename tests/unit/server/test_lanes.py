@@ -34,9 +34,9 @@ class Trial:
         return "first"
 
     def ask(
-        self, key: str, client: str = "", function: Callable[[], str] | None = None, left: asyncio.Event | None = None
+        self, key: str, client: str = "", function: Callable[[], str] | None = None, left: asyncio.Future | None = None
     ) -> asyncio.Task[str]:
-        request = Request("GET", "/", client=client, left=partial(wait, left or asyncio.Event()))
+        request = Request("GET", "/", client=client, closed=left)
         return asyncio.create_task(self.lane.run(request, key, function or partial(self._run, key)))
 
     def _run(self, key: str) -> str:
@@ -48,10 +48,6 @@ class Trial:
         await asyncio.sleep(0)
         self._released.set()
         return [await task for task in (self._first, *tasks)][1:]
-
-
-async def wait(event: asyncio.Event) -> None:
-    await event.wait()
 
 
 def test_equal_calls_that_wait_share_one_result() -> None:
@@ -89,12 +85,12 @@ def test_clients_take_turns() -> None:
 
 def test_nothing_runs_for_clients_that_have_left() -> None:
     async def run() -> None:
-        trial, left = Trial(), asyncio.Event()
+        trial, left = Trial(), asyncio.Future()
         await trial.start()
         gone = [trial.ask(f"x{number}", left=left) for number in range(300)]
         shared, staying = trial.ask("shared", left=left), trial.ask("shared")
         await asyncio.sleep(0)
-        left.set()
+        left.set_result(None)
         for task in (*gone, shared):
             with pytest.raises(ClientLeft):
                 await task

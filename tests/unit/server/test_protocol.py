@@ -133,11 +133,11 @@ def test_crowd_of_idle_connections_makes_room(server: RunningServer) -> None:
     before = server.open_files()
     with contextlib.ExitStack() as stack:
         for _ in range(60):
-            stack.enter_context(connected(server, REQUEST))
+            read_response(stack.enter_context(connected(server, REQUEST)))
 
         with connected(server, REQUEST) as client:
             assert read_status(client) == 200
-        assert server.open_files() <= before + MAX_CONNECTIONS
+        eventually(lambda: server.open_files() <= before + MAX_CONNECTIONS)
 
 
 def send_chunks(client: socket.socket) -> None:
@@ -159,3 +159,12 @@ def read_to_the_end(client: socket.socket) -> bytes:
         while read := client.recv(65536):
             response += read
     return response
+
+
+@pytest.mark.parametrize("size", [0, 500_000])
+def test_application_learns_that_its_client_has_left(server, size):
+    with socket.create_connection(("127.0.0.1", server.port), PATIENCE) as client:
+        client.sendall(b"GET /until-closed HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % size + bytes(size))
+        assert client.recv(1000)
+
+    assert server.output.readline() == "closed\n"
