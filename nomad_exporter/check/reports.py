@@ -137,7 +137,7 @@ def _check_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds:
     fleet = {each.snapshot.agent.name: each.snapshot for each in evaluations}
     names = {snapshot.agent.cluster for snapshot in fleet.values()}
     regions = {cluster: _assumed_region(agents) for cluster, agents in _by_cluster(fleet.values()).items()}
-    assumed = [replace(each, snapshot=_assume_labels(each.snapshot, regions)) for each in evaluations]
+    assumed = [each._replace(snapshot=_assume_labels(each.snapshot, regions)) for each in evaluations]
     clusters = clusters_with_quorum(cluster_states(assumed, names, now, thresholds))
     return [_check_cluster(cluster, [fleet[name] for name in cluster.agents]) for cluster in clusters]
 
@@ -210,7 +210,7 @@ def downgrade_critical(result: Result) -> Result:
     """Return the result with WARNING instead of CRITICAL."""
     agents, clusters = (
         [
-            replace(report, state=CheckState.WARNING) if report.state is CheckState.CRITICAL else report
+            report._replace(state=CheckState.WARNING) if report.state is CheckState.CRITICAL else report
             for report in reports
         ]
         for reports in (result.agents, result.clusters)

@@ -9,7 +9,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
-from enum import Enum
+from enum import StrEnum
 from functools import cached_property, lru_cache
 from typing import Generic, Literal, TypeVar
 
@@ -23,7 +23,7 @@ Sample = tuple[tuple[str, ...], Number]
 Samples = Collection[Sample]
 
 
-class Lifetime(Enum):
+class Lifetime(StrEnum):
     """How long the samples of an answer are exported; the value is a phrase for the documentation."""
 
     MAX_AGE = "until the answer is older than `--poll.max-age`"
@@ -86,7 +86,7 @@ def counts(values: Iterable[str], known: Iterable[str]) -> Samples:
 # Text formats.
 
 
-class Format(Enum):
+class Format(StrEnum):
     """A text format of Prometheus; the value is the content type."""
 
     TEXT = "text/plain; version=0.0.4; charset=utf-8"
@@ -121,15 +121,15 @@ def render_family(family: Family[T], subject: T, labels: str) -> bytes:
     """
     samples = family.samples(subject)
     if len(samples) > 1:
-        samples = unique_samples(family, subject).items()
+        samples = unique_samples(samples).items()
     return format_samples(family.name, family.labels, samples, labels)
 
 
-def unique_samples(family: Family[T], subject: T) -> dict[tuple[str, ...], Number]:
-    """Return the samples of ``family`` for ``subject``; the first one if several have equal labels."""
+def unique_samples(samples: Samples) -> dict[tuple[str, ...], Number]:
+    """Return the samples by their labels; the first one if several have equal labels."""
     # Prometheus rejects the whole scrape if a series is duplicated.
     unique: dict[tuple[str, ...], Number] = {}
-    for values, value in family.samples(subject):
+    for values, value in samples:
         unique.setdefault(values, value)
     return unique
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from operator import itemgetter
 from typing import Any
 
@@ -46,7 +47,11 @@ def render_page(
     Answers older than ``max_age`` seconds are left out. The trailer of the format is not included.
     """
     agents = [AgentAtScrape(evaluation, now, max_age) for evaluation in evaluations]
-    return b"".join(_page_parts([entry.rendered for entry in entries], agents, clusters, format))
+    parts: list[bytes] = []
+    for header, chunks in _sections([entry.rendered for entry in entries], agents, clusters, format):
+        if samples := b"".join(chunks):
+            parts += header, samples
+    return b"".join(parts)
 
 
 _HEADERS: Mapping[Format, Mapping[str, bytes]] = {
@@ -55,48 +60,55 @@ _HEADERS: Mapping[Format, Mapping[str, bytes]] = {
 }
 """The header of each known family, by its name."""
 
+_Section = tuple[bytes, Iterable[bytes]]
+"""The header of a family, and its sample lines in chunks."""
 
-def _page_parts(
+
+def _sections(
     rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape], clusters: Sequence[ClusterState], format: Format
-) -> Iterator[bytes]:
+) -> Iterator[_Section]:
     headers = _HEADERS[format]
-    yield from _family_parts(headers[AGENT_INFO.name], [agent.agent for agent in rendered])
+    yield headers[AGENT_INFO.name], [agent.agent for agent in rendered]
     for cluster_family in CLUSTERS:
         chunks = [render_family(cluster_family, cluster, "") for cluster in clusters]
-        yield from _family_parts(headers[cluster_family.name], chunks)
+        yield headers[cluster_family.name], chunks
     # Each region once, with the same answer as in the state of its cluster.
     answers = {cluster.nodes for cluster in clusters}
     regions = [agent.nodes for agent in rendered if agent.nodes and agent.snapshot[NODES].answer in answers]
     nodes = [chunks for region in regions for chunks in region.values()]
-    yield from _table_parts(NODE_FAMILIES, nodes, headers)
+    yield from _table_sections(NODE_FAMILIES, nodes, headers)
     labelled = [(agent, each.labels) for agent, each in zip(agents, rendered, strict=True)]
     for family in VERDICTS:
-        yield from _family_parts(headers[family.name], [_render_at_scrape(family, labelled)])
-    yield from _table_parts(POLLS, [chunks for agent in rendered for chunks in agent.polls.values()], headers)
+        yield headers[family.name], [_render_at_scrape(family, labelled)]
+    yield from _table_sections(POLLS, [chunks for agent in rendered for chunks in agent.polls.values()], headers)
     omitted = [answer.omitted for agent in rendered for answer in agent.answers.values()]
-    yield from _family_parts(headers[OMITTED.name], omitted)
-    yield from _table_parts(TRANSITIONS, [agent.history for agent in rendered], headers)
+    yield headers[OMITTED.name], omitted
+    yield from _table_sections(TRANSITIONS, [agent.history for agent in rendered], headers)
     for source, table in ANSWERS.items():
+        if not any(source in agent.answers for agent in rendered):
+            continue
         exported = _exported(source, rendered, agents)
         chunks_of = {lifetime: [answer.chunks for answer in answers] for lifetime, answers in exported.items()}
         for index, family in enumerate(table):
-            yield from _family_parts(headers[family.name], map(itemgetter(index), chunks_of[family.lifetime]))
+            yield headers[family.name], map(itemgetter(index), chunks_of[family.lifetime])
         if source is SELF:
-            yield from _unknown_parts([answer.unknown for answer in exported[Lifetime.MAX_AGE]], format)
+            yield from _unknown_sections([answer.unknown for answer in exported[Lifetime.MAX_AGE]], format)
 
 
 def _render_at_scrape(family: Family[T], agents: Iterable[tuple[T, str]]) -> bytes:
     """Render the sample lines of ``family`` for all agents, each given with its labels."""
-    # As render_family does for one agent; but the labels of verdicts repeat, and each is formatted once.
-    lines, formatted = [], dict[tuple[str, ...], str]()
-    for agent, labels in agents:
-        for values, value in family.samples(agent):
-            if values not in formatted:
-                formatted[values] = "".join(
-                    f",{format_label(*pair)}" for pair in zip(family.labels, values, strict=True)
-                )
-            lines.append(f"{family.name}{{{labels}{formatted[values]}}} {format_value(value)}\n")
+    # As render_family does for one agent, but the labels of verdicts repeat.
+    lines = [
+        f"{family.name}{{{labels}{_more_labels(family.labels, values)}}} {format_value(value)}\n"
+        for agent, labels in agents
+        for values, value in family.samples(agent)
+    ]
     return "".join(lines).encode()
+
+
+@cache  # Questions and reasons are closed lists.
+def _more_labels(names: tuple[str, ...], values: tuple[str, ...]) -> str:
+    return "".join(f",{format_label(*pair)}" for pair in zip(names, values, strict=True))
 
 
 def _exported(
@@ -114,22 +126,18 @@ def _exported(
     return {lifetime: [answer for _, answer in each] for lifetime, each in exported}
 
 
-def _table_parts(table: Sequence[Family[Any]], rows: Sequence[Chunks], headers: Mapping[str, bytes]) -> Iterator[bytes]:
+def _table_sections(
+    table: Sequence[Family[Any]], rows: Sequence[Chunks], headers: Mapping[str, bytes]
+) -> Iterator[_Section]:
     for index, family in enumerate(table):
-        yield from _family_parts(headers[family.name], map(itemgetter(index), rows))
+        yield headers[family.name], map(itemgetter(index), rows)
 
 
-def _unknown_parts(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format: Format) -> Iterator[bytes]:
+def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format: Format) -> Iterator[_Section]:
     headers = {name: header for stats in agents for name, (header, _) in stats.items()}
     for name in sorted(headers)[:UNKNOWN_LIMIT]:
         chunks = [stats[name][1] for stats in agents if name in stats]
-        yield from _family_parts(format_header(headers[name], format), chunks)
+        yield format_header(headers[name], format), chunks
     if len(headers) > UNKNOWN_LIMIT:
         omitted = render_family(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT, "")
-        yield from _family_parts(_HEADERS[format][OMITTED_FAMILIES.name], [omitted])
-
-
-def _family_parts(header: bytes, chunks: Iterable[bytes]) -> tuple[bytes, ...]:
-    """Return the header and the sample lines of a family; nothing if there are no samples."""
-    samples = b"".join(chunks)
-    return (header, samples) if samples else ()
+        yield _HEADERS[format][OMITTED_FAMILIES.name], [omitted]

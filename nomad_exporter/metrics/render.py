@@ -141,7 +141,7 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     """Return ``rendered`` with the newest answer of ``source``, as far as the budget of the agent's series allows."""
     snapshot, labels = rendered.snapshot, rendered.labels
     answer: Any = snapshot[source].answer
-    samples = [(family, unique_samples(family, answer)) for family in ANSWERS[source]]
+    samples = [(family, unique_samples(family.samples(answer))) for family in ANSWERS[source]]
     unknown_stats = unknown(answer, snapshot.kinds) if isinstance(answer, AgentSelf) else ()
     stats = {header.name: (header, value) for header, value in unknown_stats if header.name not in NAMES}
     keys: list[SeriesKey] = [(family.name, values) for family, unique in samples if family.labels for values in unique]

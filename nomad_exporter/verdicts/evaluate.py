@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
+from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
@@ -47,8 +47,7 @@ class AgentState(StrEnum):
 _TONES = dict(zip(AgentState, Tone, strict=True))
 
 
-@dataclass(frozen=True, slots=True)
-class Evaluation:
+class Evaluation(NamedTuple):
     """The verdicts about one agent, by question."""
 
     snapshot: Snapshot
@@ -73,8 +72,7 @@ class Evaluation:
         return verdict.reason not in NOT_POLLED_REASONS and verdict.is_proven(failures)
 
 
-@dataclass(frozen=True, slots=True)
-class ServerQuorum:
+class ServerQuorum(NamedTuple):
     """The view of one server, and the quorum state of its cluster."""
 
     view: View

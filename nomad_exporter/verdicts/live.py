@@ -20,6 +20,8 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     """
     if problem := polling_problem(Question.LIVE, snapshot, now, thresholds):
         return problem
+    if not (snapshot.consecutive_failures or snapshot[HEALTH].failure):
+        return _RESPONDING
     is_recent = snapshot.unresponsive_at and now.since(snapshot.unresponsive_at) <= thresholds.stall_timeout
     failures = snapshot.consecutive_failures if is_recent else 0
     if failures < thresholds.failure_threshold:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
 from enum import IntEnum
+from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
@@ -18,6 +18,9 @@ from nomad_exporter.verdicts.verdict import Verdict, describe
 
 NOMAD_HEALTH = "health"
 """The question beside those of ``Question``: what Nomad itself reports."""
+
+_BY_POLL = (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
+"""The reasons that a failed poll causes."""
 
 Detail = str | int | float | bool | Sequence[str]
 Details = Mapping[str, Detail]
@@ -41,15 +44,13 @@ def check_state(verdict: Verdict, is_proven: bool) -> CheckState:
     return CheckState.OK if verdict.ok else CheckState.CRITICAL if is_proven else CheckState.UNKNOWN
 
 
-@dataclass(frozen=True, slots=True)
-class Report:
+class Report(NamedTuple):
     """A verdict about an agent or a cluster, with the values behind it."""
 
     name: str
     """The agent's name, or the cluster's name and region."""
     verdict: Verdict
     state: CheckState
-    _: KW_ONLY
     labels: Mapping[str, str | None]
     """What the report is about, in JSON."""
     details: Details
@@ -64,8 +65,8 @@ def build_report(
 ) -> Report:
     """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one."""
     snapshot, verdict = evaluation.snapshot, verdict or evaluation.verdicts[Question(question)]
-    name, failure = snapshot.agent.name, snapshot[HEALTH].failure or snapshot[SELF].failure
-    is_by_poll = verdict.reason in (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
+    name = snapshot.agent.name
+    failure = (snapshot[HEALTH].failure or snapshot[SELF].failure) if verdict.reason in _BY_POLL else None
     return Report(
         name,
         verdict,
@@ -73,7 +74,7 @@ def build_report(
         labels={"agent": name},
         details=details(evaluation, question),
         ages=ages(evaluation, question, now),
-        failure=describe(failure) if failure and is_by_poll else "",
+        failure=describe(failure) if failure else "",
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice
 
 from nomad_exporter.nomad import durations
@@ -26,7 +27,7 @@ MAX_KNOWN = 20
 """The maximum number of known names in an error about an unknown one."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Thresholds:
     """The thresholds of the verdicts, nearly all of them configured. Durations are in seconds."""
 
@@ -49,22 +50,22 @@ class Thresholds:
     client_health_interval: float | None = None
     """None if clients have the same ``health_interval`` as servers."""
 
-    @property
+    @cached_property
     def max_health_interval(self) -> float:
         """The longest time between two polls of the health of one agent."""
         return self.client_health_interval or self.health_interval
 
-    @property
+    @cached_property
     def max_health_age(self) -> float:
         """The maximum age of the newest health answer; an older answer means that polling has stalled."""
         return HEALTH_AGE_INTERVALS * self.max_health_interval
 
-    @property
+    @cached_property
     def max_evidence_age(self) -> float:
         """The maximum age of a health answer that proves a voter healthy."""
         return EVIDENCE_INTERVALS * self.health_interval
 
-    @property
+    @cached_property
     def stall_timeout(self) -> float:
         """The time without any poll after which the exporter counts as stalled."""
         return self.max_health_age + MAX_BACKOFF

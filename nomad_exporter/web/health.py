@@ -144,7 +144,7 @@ def _verdict_response(
     """Return the response with a report, and with the age of the oldest of the ``evaluations`` that it rests on."""
     compact = msgspec.json.encode({"verdict": question, **report})
     ages = [each for evaluation in evaluations if (each := age(evaluation, question, now)) is not None]
-    headers = {"Age": str(max(0, int(max(ages))))} if ages else {}
+    headers = {"Age": str(int(max(0, *ages)))} if ages else {}
     return Response(200 if report["ok"] else 503, msgspec.json.format(compact, indent=2) + b"\n", JSON, headers)
 
 

@@ -168,12 +168,12 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
     async def respond(request: Request) -> Response:
         try:
             route = _route(request, by_path)
-            make = partial(_make, route.handler, get_site, request, clock)
             if route.lane and route.takes_long(get_site(), request):
                 # On the event loop, it would delay health probes.
+                make = partial(_make, route.handler, get_site, request, clock)
                 made = await lanes[route.lane].run(request, route.key(request), make, turn="agent" in request.query)
             else:
-                made = make()
+                made = route.handler(get_site(), request, clock())
             return made if isinstance(made, Response) else await made
         except HTTPError as error:
             return error.to_response()
@@ -197,6 +197,8 @@ def _route(request: Request, routes: Mapping[str, Route]) -> Route:
         raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
     if request.method not in route.methods:
         raise HTTPError(405, "method not allowed", {"Allow": ", ".join(route.methods)})
+    if not request.query:
+        return route
     parameters = request.query.count("&") + 1
     if parameters > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {parameters})")

@@ -88,13 +88,12 @@ def has_several(site: Site, _: Request) -> bool:
 
 def selects_several(site: Site, request: Request) -> bool:
     """Return whether a request selects several agents."""
-    names = request.query_params.get("agent")
-    return (len(names) if names else site.store.size) > 1
+    return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
 
 
 def select_agents(site: Site, request: Request) -> Entries:
     """Return the agents that the request names, each once, or else all. Raises HTTPError for an unknown agent."""
-    names = dict.fromkeys(request.query_params.get("agent", []))
+    names = request.query and request.query_params.get("agent")
     if not names:
         return site.store.entries()
     named = {name: site.store.get(name) for name in names}

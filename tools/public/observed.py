@@ -145,8 +145,8 @@ def check_lines() -> Iterator[str]:
     for question, result in _results():
         for found in result.reports:
             verdict = replace(found.verdict, message="MESSAGE", own_remedy="REMEDY")
-            report = replace(found, name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
+            report = found._replace(name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
             for state, number in product(STATES[verdict.ok], (1, 2)):
-                lines = format_lines(question, [replace(report, state=state)] * number)
+                lines = format_lines(question, [report._replace(state=state)] * number)
                 lines = lines.replace(f": {verdict.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

@@ -6,8 +6,7 @@ A cluster has samples from the first poll of its last agent until no agent of th
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.family import Family, Samples, one, states
@@ -27,8 +26,7 @@ _CLUSTER_LABELS = ("nomad_cluster", "nomad_region")
 # Agents.
 
 
-@dataclass(frozen=True, slots=True)
-class AgentAtScrape:
+class AgentAtScrape(NamedTuple):
     """An agent and its verdicts at the instant of a scrape; ``max_age`` limits the age of an answer, in seconds."""
 
     evaluation: Evaluation

@@ -56,7 +56,7 @@ def test_remedy_is_the_second_line() -> None:
 def test_own_remedy_replaces_the_remedy_of_the_reason() -> None:
     failing = report("s2", CheckState.CRITICAL)
     verdict = replace(failing.verdict, own_remedy="Renew it.")
-    exact = replace(failing, verdict=verdict)
+    exact = failing._replace(verdict=verdict)
 
     assert format_lines("ready", [exact]).endswith("\n  Remedy: Renew it.")
 
@@ -74,7 +74,7 @@ def test_remedies_follow_all_agents_once_each() -> None:
 
 def quorum_report(agent: str, state: CheckState, **details: int) -> Report:
     found = report(agent, state)
-    return replace(found, details=details)
+    return found._replace(details=details)
 
 
 def test_first_line_of_quorum_has_performance_data() -> None:

@@ -72,7 +72,7 @@ def test_report_names_the_poll_failure_behind_the_verdict(snapshot: Snapshot, qu
 
 
 def test_own_remedy_is_in_the_object_and_in_the_summary() -> None:
-    exact = replace(failing("s1"), verdict=replace(failing("s1").verdict, own_remedy="Renew it."))
+    exact = failing("s1")._replace(verdict=replace(failing("s1").verdict, own_remedy="Renew it."))
 
     assert to_dict(exact)["remedy"] == summarize(Question.READY, 1, 0, [exact])["remedy"] == "Renew it."
 
