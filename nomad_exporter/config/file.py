@@ -192,13 +192,10 @@ def _parse_switch(node: Node) -> bool:
 def _parse_text(setting: Setting, node: Node) -> Any:
     text = node.text()
     try:
-        return _resolve(node.file.parent, parse_setting(setting.parse, text, setting.can_hold_secret))
+        value = parse_setting(setting.parse, text, setting.can_hold_secret)
     except ValueError as error:
         node.fail(f"{error}{_INSTEAD.get(setting.key, '')}")
-
-
-def _resolve(directory: Path, value: Any) -> Any:
-    """Return ``value``; a relative path is resolved against ``directory``."""
+    # Paths are relative to the file.
     if isinstance(value, Listen) and value.path:
-        return replace(value, path=str(directory / value.path))
-    return directory / value if isinstance(value, Path) else value
+        return replace(value, path=str(node.file.parent / value.path))
+    return node.file.parent / value if isinstance(value, Path) else value

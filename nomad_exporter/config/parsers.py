@@ -153,7 +153,9 @@ def agent_url(text: str) -> AgentUrl:
         raise ValueError("must be printable ASCII without spaces")
     parts = _split(text)
     if parts.scheme == "unix":
-        return AgentUrl(_socket_address(parts))
+        if not parts.path.startswith("/") or parts.netloc or parts.query or parts.fragment:
+            raise ValueError("must be a URL such as unix:///path/to/api.sock")
+        return AgentUrl(Address("unix", path=parts.path))
     if parts.scheme not in _DEFAULT_PORTS or not parts.netloc:
         raise ValueError(_AGENT_URL)
     # A prefix that was dropped would poll another path.
@@ -170,12 +172,6 @@ def proxy_url(text: str) -> AgentUrl:
         if (url := agent_url(text)).address.scheme == "http":
             return url
     raise ValueError("must be a URL such as http://proxy.example.org:3128")
-
-
-def _socket_address(parts: SplitResult) -> Address:
-    if not parts.path.startswith("/") or parts.netloc or parts.query or parts.fragment:
-        raise ValueError("must be a URL such as unix:///path/to/api.sock")
-    return Address("unix", path=parts.path)
 
 
 def _host(parts: SplitResult) -> str:

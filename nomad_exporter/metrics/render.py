@@ -33,7 +33,6 @@ from nomad_exporter.nomad.sources import NODES, Source
 from nomad_exporter.nomad.sources.nodes import NODES_LIMIT, Node
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.budget import Budget
-from nomad_exporter.polling.history import History
 from nomad_exporter.polling.snapshot import Snapshot, SourceState
 from nomad_exporter.verdicts.cluster import UNKNOWN_REGION
 
@@ -111,7 +110,8 @@ def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rende
     """
     labels = previous.labels if source and previous else agent_labels(snapshot.agent)
     polls = {state.source: _render_polls(state, previous, labels) for state in snapshot.source_states}
-    history = _render_history(snapshot.history, previous, labels)
+    is_unchanged = previous and previous.snapshot.history.counts is snapshot.history.counts
+    history = previous.history if previous and is_unchanged else _render_table(TRANSITIONS, snapshot.history, labels)
     if source is None or previous is None:
         configured = (format_label(name, value) for name, value in snapshot.agent.labels)
         info = render_family(AGENT_INFO, snapshot.agent, ",".join((labels, *configured)))
@@ -200,12 +200,6 @@ def name_labels(name: str, cluster: str) -> str:
 
 
 # Few readings change the counts, and each changes the state of one source: the other chunks are those of ``previous``.
-
-
-def _render_history(history: History, previous: Rendered | None, labels: str) -> Chunks:
-    if previous and previous.snapshot.history.counts is history.counts:
-        return previous.history
-    return _render_table(TRANSITIONS, history, labels)
 
 
 def _render_polls(state: SourceState[Any], previous: Rendered | None, labels: str) -> Chunks:

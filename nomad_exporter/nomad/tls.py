@@ -111,12 +111,8 @@ class Trust:
 def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
     """Return the context for ``tls``: the ``previous`` one unless a file has changed. Raises CredentialError."""
     # A context is replaced, not extended, because a CA cannot be removed from a context that is in use.
-    files = fingerprint(_files(tls))
+    paths = [path for path in (tls.ca_file, tls.cert_file, tls.key_file) if path]
+    files = fingerprint([*paths, *_files_below(tls.ca_path)] if tls.ca_path and not tls.ca_file else paths)
     if previous and previous.files == files:
         return previous
     return Trust(context(tls), not_after(tls.cert_file.read_bytes() if tls.cert_file else None), files)
-
-
-def _files(tls: Tls) -> list[Path]:
-    files = [path for path in (tls.ca_file, tls.cert_file, tls.key_file) if path]
-    return [*files, *_files_below(tls.ca_path)] if tls.ca_path and not tls.ca_file else files

@@ -116,7 +116,8 @@ def apply(
     after = before.after(reading)
     if _repeats_health(before, after, reading):  # As nearly all polls of a healthy fleet do.
         return after, ()
-    restart_proofs = _restart_proofs(before, after)
+    pair, newest = _compared(before, after), after[SELF].last
+    restart_proofs = proofs(*pair, newest.began, before.history.refused) if pair and newest else ()
     history = _update_history(before, after, reading, restarted=bool(restart_proofs))
     replication = _update_replication(after, reading, committed, restarted=bool(restart_proofs))
     changes = tuple(_changes(before, structs.replace(after, history=history), restart_proofs))
@@ -204,12 +205,6 @@ def _compared(before: Snapshot, after: Snapshot) -> tuple[AgentSelf, AgentSelf] 
     """
     old, new = before.identity.confirmed, after.identity.confirmed
     return (old, new) if old and new and old is not new else None
-
-
-def _restart_proofs(before: Snapshot, after: Snapshot) -> tuple[str, ...]:
-    """Return the proofs that the agent was restarted before its newest answer to ``self``."""
-    pair, reading = _compared(before, after), after[SELF].last
-    return proofs(*pair, reading.began, before.history.refused) if pair and reading else ()
 
 
 # Polls.

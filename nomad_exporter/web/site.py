@@ -93,7 +93,7 @@ def selects_several(site: Site, request: Request) -> bool:
 
 def select_agents(site: Site, request: Request) -> Entries:
     """Return the agents that the request names, each once, or else all. Raises HTTPError for an unknown agent."""
-    names = request.query and request.query_params.get("agent")
+    names = request.query_params.get("agent")
     if not names:
         return site.store.entries()
     named = {name: site.store.get(name) for name in names}
