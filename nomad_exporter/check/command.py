@@ -170,7 +170,7 @@ def _check(
     from nomad_exporter.check.wait import wait
     from nomad_exporter.verdicts.output import format_lines
 
-    seconds = _polling_seconds(check_timeout or config.poll.timeout, time.process_time())
+    seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
     agents = [agent for agent in config.agents if question == Question.QUORUM or not names or agent.name in names]
     sources = reports.required_sources(question, config.thresholds)
 
@@ -206,7 +206,7 @@ def _require_known(names: Iterable[str], agents: Sequence[Agent]) -> None:
         raise click.UsageError(f"--agent must be one of {list_known(known)} (got {unknown!r})")
 
 
-def _polling_seconds(timeout: float, elapsed: float) -> float:
+def polling_seconds(timeout: float, elapsed: float) -> float:
     """Return how much of ``timeout`` is left for polling after a start of ``elapsed`` seconds; at least half of it."""
     return max(0.01, round(max(timeout - elapsed - _RESERVED_SECONDS, timeout / 2), 2))
 

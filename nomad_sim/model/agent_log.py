@@ -50,6 +50,11 @@ class AgentLog:
         self._lines: deque[LogLine] = deque(maxlen=limit)
         self._next = 0
 
+    def __copy__(self) -> AgentLog:
+        log = AgentLog()
+        log._lines, log._next = self._lines.copy(), self._next
+        return log
+
     @property
     def next(self) -> int:
         """Return the number of the next line; a new monitor reads from here."""

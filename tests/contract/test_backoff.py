@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from prometheus_client.parser import text_string_to_metric_families as parse_text
 
 from tests.support.agents import RecordedAgent, scripted
 from tests.support.exporter import Exporter, running
@@ -38,13 +37,8 @@ def exporter(tmp_path: Path) -> Iterator[Exporter]:
         yield stack.enter_context(running("--config.file", str(file)))
 
 
-def samples(text: str, name: str) -> dict[Key, float]:
-    return {
-        (sample.labels["agent"], sample.labels["source"]): sample.value
-        for family in parse_text(text)
-        for sample in family.samples
-        if sample.name == name
-    }
+def samples(exporter: Exporter, name: str) -> dict[Key, float]:
+    return {(each.labels["agent"], each.labels["source"]): each.value for each in exporter.samples(name)}
 
 
 def test_hanging_agents_do_not_delay_healthy_agents(exporter: Exporter) -> None:
@@ -53,12 +47,11 @@ def test_hanging_agents_do_not_delay_healthy_agents(exporter: Exporter) -> None:
     polls: dict[Key, float] = {}
 
     def has_enough_polls() -> bool:
-        page = exporter.get("/metrics").text
-        polls.update(samples(page, "nomad_exporter_polls_total"))
-        failures.update(samples(page, "nomad_exporter_poll_failures_total"))
-        late = samples(page, "nomad_exporter_poll_lateness_seconds").items()
+        polls.update(samples(exporter, "nomad_exporter_polls_total"))
+        failures.update(samples(exporter, "nomad_exporter_poll_failures_total"))
+        late = samples(exporter, "nomad_exporter_poll_lateness_seconds").items()
         lateness.extend(seconds for (agent, _), seconds in late if agent in HEALTHY)
-        return min(number for (agent, _), number in polls.items() if agent in HEALTHY) >= POLLS
+        return min(polls[name, source] for name in HEALTHY for source in ("health", "self")) >= POLLS
 
     eventually(has_enough_polls)
 

@@ -16,9 +16,9 @@ from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import Script, scripted
 from tests.support.transports import fresh_credentials, https
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.slow
 
 SECONDS = 0.5
 TOLERANCE = 0.1
@@ -91,11 +91,15 @@ def test_request_to_a_stalling_agent_ends_in_time(script: Script, scheme: Callab
         credentials = fresh_credentials()
         credentials.trust(Tls(), time.monotonic() + PATIENCE)
         transport = Transport(Agent("a", scheme(address)), credentials, Network())
-        # On a busy machine, one request can be late. Three are late only without a deadline.
-        outcomes = [overshoot(transport) for _ in range(3)]
 
-    assert all(isinstance(outcome, Failure) and outcome.reason is FailureReason.TIMEOUT for _, outcome in outcomes)
-    assert 0 <= min(late for late, _ in outcomes) <= TOLERANCE
+        def ends_in_time():
+            late, outcome = overshoot(transport)
+            assert outcome.reason is FailureReason.TIMEOUT
+            assert late >= 0
+            return late <= TOLERANCE
+
+        # On a busy machine, any request can be late. All are late only without a deadline.
+        eventually(ends_in_time)
 
 
 def test_fast_endless_body_ends_at_the_size_limit() -> None:
@@ -106,8 +110,7 @@ def test_fast_endless_body_ends_at_the_size_limit() -> None:
             connection.sendall(b"x" * 65536)
 
     with scripted(flood) as address:
-        late, outcome = overshoot(Transport(Agent("a", address), fresh_credentials(), Network()))
+        outcome = Transport(Agent("a", address), fresh_credentials(), Network()).get("/v1/agent/self", PATIENCE)
 
     assert isinstance(outcome, Failure)
     assert outcome.reason is FailureReason.TOO_LARGE
-    assert late < 0

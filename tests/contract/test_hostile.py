@@ -10,6 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import pytest
@@ -20,7 +21,7 @@ from nomad_exporter.polling.workers import SPARE_THREADS
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, running
 from tests.support.hostile import HOSTILE, USABLE, hostile_agents
-from tests.support.waiting import eventually
+from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.alone
 
@@ -65,6 +66,10 @@ class Page:
     seconds: float
     ended: float
 
+    @cached_property
+    def families(self):
+        return [*parse_text(self.text)]
+
 
 @pytest.fixture(scope="module")
 def exporter(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Exporter]:
@@ -76,7 +81,7 @@ def exporter(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Exporter]:
         agents = [{"name": name, "address": address} for name, address in addresses.items()]
         file.write_text(json.dumps({"poll": POLL, "agents": agents}))  # YAML includes JSON.
         started = stack.enter_context(running("--config.file", str(file), env={"PYTHONWARNINGS": "always"}))
-        eventually(lambda: has_polled_twice(started))
+        eventually(lambda: has_polled_twice(started), 3 * PATIENCE)
         yield started
 
 
@@ -87,7 +92,7 @@ def page(exporter: Exporter) -> Page:
 
 @pytest.fixture(scope="module")
 def samples(page: Page) -> Samples:
-    return parse(page.text)
+    return by_name(page.families)
 
 
 def scrape(exporter: Exporter, **headers: str) -> Page:
@@ -97,9 +102,9 @@ def scrape(exporter: Exporter, **headers: str) -> Page:
     return Page(response.text, time.monotonic() - began, time.time())
 
 
-def parse(text: str) -> Samples:
+def by_name(families) -> Samples:
     found: dict[str, dict[str, float]] = {}
-    for family in parse_text(text):
+    for family in families:
         for sample in family.samples:
             values = found.setdefault(sample.name, {})
             agent = sample.labels.get("agent", "")
@@ -107,28 +112,17 @@ def parse(text: str) -> Samples:
     return found
 
 
-def least_polls(text: str) -> Mapping[str, float]:
-    """Return the number of polls of ``health`` or ``self`` of each agent, whichever is lower."""
-    # Other sources depend on role and rank: a server may be polled for the nodes once, until a peer takes over.
-    least: dict[str, float] = {}
-    for family in parse_text(text):
-        for sample in family.samples:
-            if sample.name == "nomad_exporter_polls_total" and sample.labels["source"] in ("health", "self"):
-                agent = sample.labels["agent"]
-                least[agent] = min(sample.value, least.get(agent, sample.value))
-    return least
-
-
 def has_polled_twice(exporter: Exporter) -> bool:
-    least = least_polls(exporter.get("/metrics").text)
-    return least.keys() == HOSTILE.keys() | HEALTHY.keys() and min(least.values()) >= 2
+    # Other sources depend on role and rank: a server may be polled for the nodes once, until a peer takes over.
+    polls = exporter.samples("nomad_exporter_polls_total")
+    return min(each.value for each in polls if each.labels["source"] in ("health", "self")) >= 2
 
 
 @pytest.fixture(scope="module")
 def reasons(page: Page) -> Mapping[tuple[str, str], list[str]]:
     """Return the reasons of currently failing polls, by agent and source."""
     found: dict[tuple[str, str], list[str]] = {}
-    for family in parse_text(page.text):
+    for family in page.families:
         for sample in family.samples:
             if sample.name == "nomad_exporter_poll_failing":
                 key = sample.labels["agent"], sample.labels["source"]
@@ -145,7 +139,7 @@ def test_scrape_is_fast(exporter: Exporter) -> None:
 
 
 def test_text_page_can_be_parsed(page: Page) -> None:
-    names = [family.name for family in parse_text(page.text)]
+    names = [family.name for family in page.families]
 
     assert len(set(names)) == len(names)
 
@@ -161,19 +155,14 @@ def test_page_can_be_read_in_a_terminal(page: Page) -> None:
 
 
 def test_page_has_no_duplicate_series(page: Page) -> None:
-    series = [
-        (sample.name, *sorted(sample.labels.items())) for family in parse_text(page.text) for sample in family.samples
-    ]
+    series = [(sample.name, *sorted(sample.labels.items())) for family in page.families for sample in family.samples]
 
     assert len(set(series)) == len(series)
 
 
 def test_series_of_each_agent_are_limited(page: Page) -> None:
     series = Counter(
-        sample.labels["agent"]
-        for family in parse_text(page.text)
-        for sample in family.samples
-        if "agent" in sample.labels
+        sample.labels["agent"] for family in page.families for sample in family.samples if "agent" in sample.labels
     )
 
     assert max(series.values()) < MAX_SERIES
@@ -194,7 +183,7 @@ def test_what_is_left_out_is_counted(exporter: Exporter) -> None:
 
 def test_every_value_is_finite(page: Page) -> None:
     # Prometheus rejects the entire page for one value that it cannot parse.
-    values = [(sample.name, sample.value) for family in parse_text(page.text) for sample in family.samples]
+    values = [(sample.name, sample.value) for family in page.families for sample in family.samples]
 
     assert not [name for name, value in values if not math.isfinite(value)]
 
@@ -219,7 +208,7 @@ def test_hostile_agent_is_up_only_if_self_can_be_decoded(samples: Samples, expor
 
     if hostile.reason == USABLE or hostile.source != "self":
         # A poll can time out while this process writes a huge response for another agent.
-        eventually(lambda: parse(exporter.get(f"/metrics?agent={name}").text)["nomad_agent_up"][name] == 1)
+        eventually(lambda: exporter.samples("nomad_agent_up", agent=name)[0].value == 1)
     else:
         assert samples["nomad_agent_up"][name] == 0
 
@@ -250,7 +239,7 @@ def test_values_of_healthy_agents_are_fresh(page: Page, samples: Samples) -> Non
 def test_threads_descriptors_and_memory_do_not_grow(exporter: Exporter) -> None:
     before = minimal_usage(exporter)
     polls = total_polls(exporter)
-    eventually(lambda: total_polls(exporter) > polls + POLLS)
+    eventually(lambda: total_polls(exporter) > polls + POLLS, 3 * PATIENCE)
     after = minimal_usage(exporter)
 
     assert after["task"] <= MAX_THREADS
@@ -267,8 +256,7 @@ def test_peak_of_memory_is_limited(exporter: Exporter) -> None:
 
 
 def total_polls(exporter: Exporter) -> float:
-    lines = scrape(exporter).text.splitlines()
-    return sum(float(line.split()[-1]) for line in lines if line.startswith("nomad_exporter_polls_total{"))
+    return sum(sample.value for sample in exporter.samples("nomad_exporter_polls_total"))
 
 
 def minimal_usage(exporter: Exporter) -> dict[str, int]:

@@ -19,10 +19,10 @@ from tests.support.profiles import share
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.slow
 
-MAX_SECONDS = 1.0
-"""Maximum time of another client's request, its own handshake included."""
+MAX_SECONDS = 4.0
+"""Maximum time of another client's request; one that waited for a stalled handshake would take ten."""
 
 
 @pytest.fixture

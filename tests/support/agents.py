@@ -45,12 +45,14 @@ class RecordedAgent:
         self._situation = situation(name)
 
     def __enter__(self) -> RecordedAgent:
-        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.01,))
+        self._thread = threading.Thread(target=self._server.serve_forever)
         self._thread.start()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._released.set()
+        with contextlib.suppress(OSError):  # Wakes the server, which looks for its end only twice a second.
+            self._server.socket.shutdown(socket.SHUT_RDWR)
         self._server.shutdown()
         self._thread.join()
         self._server.server_close()

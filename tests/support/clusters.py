@@ -10,7 +10,6 @@ from types import CellType, FunctionType
 from typing import Any, ParamSpec
 
 from nomad_sim.model import raft_loop
-from nomad_sim.model.agent_log import AgentLog
 from nomad_sim.model.clients import Client
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.event_queue import EventQueue
@@ -43,17 +42,11 @@ def copied(cluster: Cluster) -> Cluster:
     new.world = world
     world.rng = copy(world.rng)
     world.draw = draw_from(world.rng)
-    world.logs = {name: _copied_log(log) for name, log in world.logs.items()}
+    world.logs = {name: copy(log) for name, log in world.logs.items()}
     world.events = EventQueue()
     replaced = {id(cluster): new, id(cluster.world): world}
-    for at, _, callback in sorted(cluster.world.events._events, key=lambda event: event[:2]):
+    for at, _, callback in sorted(cluster.world.events.pending, key=lambda event: event[:2]):
         world.events.schedule(at, _rebound(callback, replaced))
-    return new
-
-
-def _copied_log(log: AgentLog) -> AgentLog:
-    new = copy(log)
-    new._lines = log._lines.copy()
     return new
 
 
@@ -151,7 +144,7 @@ def pass_time(cluster: Cluster, seconds: float) -> None:
 def advance_by_event(cluster: Cluster, seconds: float) -> Iterator[float]:
     """Advance the clock by ``seconds``, event by event; yield the seconds passed after each event."""
     begin = cluster.world.now
-    events = cluster.world.events._events
+    events = cluster.world.events.pending
     while events and events[0][0] <= begin + seconds:
         cluster.advance(events[0][0])
         yield cluster.world.now - begin

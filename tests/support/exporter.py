@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import requests
+from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support.waiting import PATIENCE
 
@@ -36,6 +37,12 @@ class Exporter:
 
     def get(self, path: str, **arguments: object) -> requests.Response:
         return send("GET", self.url + path, **arguments)
+
+    def samples(self, name, **query):
+        """Scrape, and return the samples of one name."""
+        # Parsing a whole page would keep this process from serving its agents.
+        lines = re.findall(rf"\n{name}[{{ ].*", self.get("/metrics", params=query).text)
+        return [sample for family in text_string_to_metric_families("".join(lines)) for sample in family.samples]
 
     def wait_for_line(self, pattern: str) -> str:
         """Return the first line of the log that matches ``pattern``; wait until there is one."""

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.check.command import UNKNOWN, _polling_seconds, command
+from nomad_exporter.check.command import UNKNOWN, command, polling_seconds
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
@@ -150,7 +150,7 @@ def test_timeout_defaults_to_poll_timeout(
 
     check(*arguments)
 
-    assert polled[0].seconds == _polling_seconds(timeout, 0.1)
+    assert polled[0].seconds == polling_seconds(timeout, 0.1)
 
 
 @pytest.mark.parametrize(
@@ -163,7 +163,7 @@ def test_timeout_defaults_to_poll_timeout(
     ],
 )
 def test_polling_takes_what_is_left_of_timeout(timeout: float, elapsed: float, seconds: float) -> None:
-    assert _polling_seconds(timeout, elapsed) == pytest.approx(seconds)
+    assert polling_seconds(timeout, elapsed) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(
