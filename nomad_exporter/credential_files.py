@@ -5,9 +5,11 @@ from __future__ import annotations
 import errno
 import os
 import ssl
+import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import IO
 
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """Error numbers that the exporter's own machine causes, never an agent and no file."""
@@ -55,11 +57,18 @@ def as_file(credential: Path | str) -> Iterator[Path]:
     if isinstance(credential, Path):
         yield credential
         return
-    # What cannot be encoded is no part of a credential, and replaced: the checks of the file then name the mistake.
-    with open(os.memfd_create("credential"), "w", errors="replace") as file:  # noqa: PTH123  # a descriptor, not a path
-        file.write(credential)
+    with _file_in_memory() as file:
+        # What cannot be encoded is no part of a credential: the checks of the file then name the mistake.
+        file.write(credential.encode(errors="replace"))
         file.flush()
         yield _IN_MEMORY / str(file.fileno())
+
+
+def _file_in_memory() -> IO[bytes]:
+    if hasattr(os, "memfd_create"):
+        return os.fdopen(os.memfd_create("credential"), "wb")
+    # Builds of Python for old C libraries lack it, such as those of conda.
+    return tempfile.TemporaryFile(dir="/dev/shm")
 
 
 def read(path: Path, setting: str = "token_file") -> str:

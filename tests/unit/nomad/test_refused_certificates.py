@@ -53,7 +53,8 @@ class TlsAgent:
             return
         with context.wrap_socket(connection, server_side=True) as tls:
             self.client_certificates.append(tls.getpeercert(binary_form=True))
-            self.requests.append(tls.recv(65536))
+            self.requests.append(b"")  # It stays if the connection is reset.
+            self.requests[-1] += tls.recv(65536)
             if self.requests[-1]:
                 tls.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")
 

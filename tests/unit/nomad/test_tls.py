@@ -13,7 +13,7 @@ import trustme
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from nomad_exporter.credential_files import CredentialError
+from nomad_exporter.credential_files import CredentialError, as_file
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.tls import context, load_trust
 from tests.support.transports import ServerContext
@@ -315,3 +315,10 @@ def test_error_names_ca_directory_without_permission(tmp_path_factory: pytest.Te
     finally:
         os.seteuid(0)
         shutil.rmtree(directory)
+
+
+def test_text_becomes_a_file_in_a_python_without_memfd(monkeypatch):
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+
+    with as_file("key") as path:
+        assert path.read_text() == "key"

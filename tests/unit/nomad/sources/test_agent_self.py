@@ -579,7 +579,7 @@ def test_only_allowed_config_fields_are_decoded() -> None:
         pytest.param(b'{"stats": null}', id="stats are null"),
         pytest.param(b'{"stats": [{"nomad": {}}]}', id="stats are a list"),
         pytest.param(b'{"stats": {"nomad": {"leader": NaN}}}', id="NaN, which is not JSON"),
-        pytest.param(b'{"stats": {"nomad": {}}, "config": ' + b"[" * 100_000 + b"]" * 100_000 + b"}", id="nested"),
+        pytest.param(b'{"stats": {"nomad": {}}, "config": ' + b"[" * 500_000 + b"]" * 500_000 + b"}", id="nested"),
         pytest.param(b'{"stats": {"nomad": {}, "\\ud800": {}}}', id="lone surrogate in a key"),
         pytest.param(b'{"stats": {"nomad": {"leader_addr": "\\udc00"}}}', id="lone surrogate in a value"),
     ],
