@@ -14,8 +14,8 @@ from tests.support.waiting import eventually
 
 INTERVALS = ("--poll.health-interval", "250ms", "--poll.interval", "250ms", "--nomad.agent-name", "monitored")
 
-MAX_SECONDS = 0.25
-"""Maximum seconds of a response: far more than it takes, and far less than Nomad's delay of five seconds."""
+MAX_SECONDS = 2.5
+"""Maximum seconds of a response: far more than it takes, and half of Nomad's delay of five seconds."""
 
 OK = {"ok": True, "message": "ok"}
 

@@ -22,7 +22,8 @@ from tests.support.prometheus import Prometheus, Row, scraping
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]  # All tests wait for the incidents.
+# All tests wait for the incidents, during which polls have less than a second.
+pytestmark = [pytest.mark.alone, pytest.mark.timeout(300)]
 
 INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 

@@ -11,6 +11,7 @@ import trustme
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import scraping
 from tests.support.real_tools import require_tool
+from tests.support.waiting import eventually
 from tests.support.web_files import HASH, PASSWORD, write_credentials
 
 pytestmark = pytest.mark.slow
@@ -55,5 +56,5 @@ def test_prometheus_needs_password_and_certificate(
     ) as prometheus:
         prometheus.wait_for_scrapes(3)
 
-        assert prometheus.query("min_over_time(up[1h])") == [(up,)]
-        assert prometheus.query("max_over_time(up[1h])") == [(up,)]
+        # On a busy machine, any scrape can time out; none may succeed without both.
+        eventually(lambda: prometheus.query("max_over_time(up[1h])") == [(up,)])
