@@ -81,8 +81,9 @@ def _files_below(directory: Path) -> list[Path]:
     """Return the files of a CA directory, at least one. Raises CredentialError."""
     try:
         files = sorted(path for path in directory.rglob("*") if path.is_file())  # Recursively, as Nomad does.
-        for path in () if files else directory.iterdir():
-            path.lstat()  # Since Python 3.14, is_file hides a lack of permission.
+        if not files and directory.is_dir():
+            for path in directory.iterdir():
+                path.lstat()  # Since Python 3.14, is_file hides a lack of permission.
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None
     if not files:
