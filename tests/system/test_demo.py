@@ -46,7 +46,7 @@ def test_killed_leader_is_down_and_a_new_leader_is_elected(demo: Demo) -> None:
 
     eventually(lambda: query(demo, "nomad_agent_up == 0").keys() == {dead})
     eventually(lambda: query(demo, f"nomad_agent_leader == 1 and nomad_agent_raft_term > {term}"))
-    assert query(demo, "nomad_exporter_poll_failing") == {dead: 1.0}
+    eventually(lambda: query(demo, "nomad_exporter_poll_failing") == {dead: 1.0})
     assert 'reason="refused"' in demo.get(f"{demo.exporter}/metrics?agent={dead}").text
     assert dead in demo.get(demo.exporter).text
 
