@@ -197,12 +197,10 @@ def _route(request: Request, routes: Mapping[str, Route]) -> Route:
         raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
     if request.method not in route.methods:
         raise HTTPError(405, "method not allowed", {"Allow": ", ".join(route.methods)})
-    if not request.query:
-        return route
     parameters = request.query.count("&") + 1
     if parameters > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {parameters})")
-    names = request.query_params if route.strict else ()
+    names = request.query_params if route.strict and request.query else ()
     mistaken = [name for name in names if name != "agent" and name.lower() in SELECTORS]
     if mistaken:
         raise HTTPError(400, f"unknown parameter {mistaken[0]!r}; select agents with ?agent=NAME")

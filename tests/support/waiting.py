@@ -17,3 +17,12 @@ def eventually(condition: Callable[[], object], patience: float = PATIENCE) -> N
     while not condition():
         assert time.monotonic() < deadline, f"condition not met within {patience:g}s"
         pause.wait(0.02)
+
+
+def eventually_equal(actual, expected, patience=PATIENCE):
+    """Return as soon as ``actual()`` equals ``expected``; fail with the difference after ``patience`` seconds."""
+    try:
+        eventually(lambda: actual() == expected, patience)
+    except AssertionError:
+        last = actual()
+        assert last == expected, f"{last} != {expected}"

@@ -18,7 +18,7 @@ from tests.support.agents import RecordedAgent, scripted
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
 from tests.support.real_tools import require_tool
-from tests.support.waiting import eventually
+from tests.support.waiting import eventually, eventually_equal
 
 SITUATIONS = {
     "s1": "2.0.5/rejoined-nonvoter/s1-leader",
@@ -98,12 +98,10 @@ def prometheus(exporters: dict[str, Exporter], tmp_path_factory: pytest.TempPath
 
 
 def test_every_exporter_and_every_agent_is_up(prometheus: Prometheus) -> None:
-    eventually(lambda: prometheus.query("up") == [(1.0,)] * (len(SITUATIONS) + 1))
-    eventually(
-        lambda: (
-            prometheus.query('nomad_agent_up{agent!="sleeper"}', "agent")
-            == [(name, 1.0) for name in sorted([*SITUATIONS, "odd"]) if name != "sleeper"]
-        )
+    eventually_equal(lambda: prometheus.query("up"), [(1.0,)] * (len(SITUATIONS) + 1))
+    eventually_equal(
+        lambda: prometheus.query('nomad_agent_up{agent!="sleeper"}', "agent"),
+        [(name, 1.0) for name in sorted([*SITUATIONS, "odd"]) if name != "sleeper"],
     )
 
 
@@ -121,7 +119,7 @@ def test_every_line_of_a_page_becomes_a_series(prometheus: Prometheus) -> None:
         'scrape_samples_scraped - on (instance) count by (instance) ({job="nomad", __name__!~"up|scrape_.+"})',
     )
 
-    eventually(lambda: missing() == [(0.0,)] * (len(SITUATIONS) + 1))
+    eventually_equal(missing, [(0.0,)] * (len(SITUATIONS) + 1))
 
 
 QUERIES: dict[str, tuple[str, tuple[str, ...], list[Row]]] = {
@@ -177,56 +175,50 @@ QUERIES: dict[str, tuple[str, tuple[str, ...], list[Row]]] = {
 def test_query_returns_the_expected_rows(
     prometheus: Prometheus, promql: str, labels: tuple[str, ...], rows: list[Row]
 ) -> None:
-    eventually(lambda: prometheus.query(promql, *labels) == rows)
+    eventually_equal(lambda: prometheus.query(promql, *labels), rows)
 
 
 def test_agent_is_joined_with_its_gossip_member(prometheus: Prometheus) -> None:
     rows = partial(prometheus.query, JOINS["agent to member"], "agent", "member", "status")
 
-    eventually(
-        lambda: (
-            [row for row in rows() if row[0] != "sleeper"]
-            == [
-                ("lone", "bacon-mac.global", "alive", 1.0),
-                ("s1", "s1.global", "alive", 1.0),
-                ("s2", "s2.global", "alive", 1.0),
-                ("s3", "s3.global", "alive", 1.0),
-            ]
-        )
+    eventually_equal(
+        lambda: [row for row in rows() if row[0] != "sleeper"],
+        [
+            ("lone", "bacon-mac.global", "alive", 1.0),
+            ("s1", "s1.global", "alive", 1.0),
+            ("s2", "s2.global", "alive", 1.0),
+            ("s3", "s3.global", "alive", 1.0),
+        ],
     )
 
 
 def test_member_is_joined_with_its_raft_server(prometheus: Prometheus) -> None:
     rows = partial(prometheus.query, JOINS["member to raft server"], "agent", "member", "suffrage")
 
-    eventually(
-        lambda: (
-            [row for row in rows() if row[0] != "sleeper"]
-            == [
-                ("lone", "bacon-mac.global", "Voter", 1.0),
-                *(
-                    (agent, member, suffrage, 1.0)
-                    for agent in ("s1", "s2", "s3")
-                    for member, suffrage in (("s1.global", "Voter"), ("s2.global", "Nonvoter"), ("s3.global", "Voter"))
-                ),
-            ]
-        )
+    eventually_equal(
+        lambda: [row for row in rows() if row[0] != "sleeper"],
+        [
+            ("lone", "bacon-mac.global", "Voter", 1.0),
+            *(
+                (agent, member, suffrage, 1.0)
+                for agent in ("s1", "s2", "s3")
+                for member, suffrage in (("s1.global", "Voter"), ("s2.global", "Nonvoter"), ("s3.global", "Voter"))
+            ),
+        ],
     )
 
 
 def test_leader_is_joined_with_its_member_name(prometheus: Prometheus) -> None:
     rows = partial(prometheus.query, JOINS["leader to member"], "agent", "member")
 
-    eventually(
-        lambda: (
-            [row for row in rows() if row[0] != "sleeper"]
-            == [
-                ("lone", "bacon-mac.global", 1.0),
-                ("s1", "s1.global", 1.0),
-                ("s2", "s1.global", 1.0),
-                ("s3", "s1.global", 1.0),
-            ]
-        )
+    eventually_equal(
+        lambda: [row for row in rows() if row[0] != "sleeper"],
+        [
+            ("lone", "bacon-mac.global", 1.0),
+            ("s1", "s1.global", 1.0),
+            ("s2", "s1.global", 1.0),
+            ("s3", "s1.global", 1.0),
+        ],
     )
 
 
@@ -235,34 +227,30 @@ def test_odd_names_are_stored_as_printable_text(prometheus: Prometheus) -> None:
         prometheus.query, 'nomad_agent_member_status{agent="odd",nomad_cluster="default", status="alive"}', "member"
     )
 
-    eventually(lambda: [name for name, _ in rows()] == sorted(map(printable, ODD_NAMES)))
+    eventually_equal(lambda: [name for name, _ in rows()], sorted(map(printable, ODD_NAMES)))
 
 
 def test_frozen_agent_is_down_and_its_values_expire(prometheus: Prometheus, agents: dict[str, RecordedAgent]) -> None:
     before = prometheus.query('max_over_time(nomad_agent_raft_term{agent="sleeper"}[1m])')
     agents["sleeper"].play(FROZEN)
     values = 'nomad_agent_raft_term{agent="sleeper"} or nomad_agent_healthy{agent="sleeper"}'
-    eventually(lambda: prometheus.query(values) == [])
+    eventually_equal(lambda: prometheus.query(values), [])
     term_while_down = 'nomad_agent_raft_term{agent="sleeper"} and on (agent) nomad_agent_up == 0'
 
     eventually(lambda: prometheus.query(f"max_over_time(({term_while_down})[1m:100ms])") == before != [])
-    eventually(lambda: prometheus.query('nomad_agent_up{agent="sleeper",nomad_cluster="default"}') == [(0.0,)])
-    eventually(
-        lambda: (
-            prometheus.query(
-                'up * on (instance) group_left () nomad_exporter_agent_info{agent="sleeper",nomad_cluster="default"}'
-            )
-            == [(1.0,)]
-        )
+    eventually_equal(lambda: prometheus.query('nomad_agent_up{agent="sleeper",nomad_cluster="default"}'), [(0.0,)])
+    eventually_equal(
+        lambda: prometheus.query(
+            'up * on (instance) group_left () nomad_exporter_agent_info{agent="sleeper",nomad_cluster="default"}'
+        ),
+        [(1.0,)],
     )
     # Whether nodes is polled once more depends on how soon health fails.
-    eventually(
-        lambda: (
-            prometheus.query('nomad_exporter_poll_failing{agent="sleeper",source!="nodes"}', "source", "reason")
-            == [
-                ("health", "timeout", 1.0),
-                ("members", "timeout", 1.0),
-                ("self", "timeout", 1.0),
-            ]
-        )
+    eventually_equal(
+        lambda: prometheus.query('nomad_exporter_poll_failing{agent="sleeper",source!="nodes"}', "source", "reason"),
+        [
+            ("health", "timeout", 1.0),
+            ("members", "timeout", 1.0),
+            ("self", "timeout", 1.0),
+        ],
     )
