@@ -135,7 +135,7 @@ class Exporter:
         self._workers = Workers("poll")
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
-        self._transports = {agent.name: self._transport(agent) for agent in config.agents}
+        self._transports = {agent.key: self._transport(agent) for agent in config.agents}
         self._poller = self._build_poller(config)
         self._schedule: Schedule = Schedule(
             jobs=self._jobs(config),
@@ -215,10 +215,10 @@ class Exporter:
         self.self_metrics.record_reload(file, clock.now() if is_successful else None)
 
     def _apply(self, config: Config) -> None:
-        before = {agent.name: agent for agent in self._config.agents}
-        kept = {agent.name: self._transports[agent.name] for agent in config.agents if before.get(agent.name) == agent}
-        new = {agent.name: self._transport(agent) for agent in config.agents if agent.name not in kept}
-        removed = [transport for name, transport in self._transports.items() if name not in kept]
+        before = {agent.key: agent for agent in self._config.agents}
+        kept = {agent.key: self._transports[agent.key] for agent in config.agents if before.get(agent.key) == agent}
+        new = {agent.key: self._transport(agent) for agent in config.agents if agent.key not in kept}
+        removed = [transport for key, transport in self._transports.items() if key not in kept]
         self._store.record_activity(clock.now())
         self._store.replace(config.agents)
         self._store.keep(enabled_sources(autopilot=config.thresholds.autopilot))
@@ -291,7 +291,7 @@ class Exporter:
 
 
 def _job_name(agent: Agent, source: Source[Any], group: PollGroup = PollGroup.ALL) -> str:
-    return f"{agent.name} {agent.address} {source.name}{group.value}"
+    return f"{agent.cluster}/{agent.name} {agent.address} {source.name}{group.value}"
 
 
 def _intervals(source: Source[Any], poll: PollConfig) -> Mapping[PollGroup, float]:

@@ -6,11 +6,12 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from nomad_exporter import logs
 from nomad_exporter.clock import Clock, Instant
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.polling.transitions import EVENTS, Change, Event, LineKind
 from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes, name_agents
 
@@ -50,7 +51,8 @@ class ChangeLog:
     def log_changes(self, agent: Agent, changed: Sequence[Change]) -> None:
         """Log the changes that one reading of ``agent`` caused. Even without any, a verdict may have changed."""
         if changed:
-            self._add([Line(EVENTS[each.event], {"event": each.event, **each.fields}, agent.name) for each in changed])
+            line = partial(Line, agent=agent.name, cluster=agent.cluster)
+            self._add([line(EVENTS[each.event], {"event": each.event, **each.fields}) for each in changed])
         self._report_news()
 
     def recent(self) -> list[DatedLine]:
@@ -142,12 +144,12 @@ class LineLimits:
     """
 
     def __init__(self) -> None:
-        self._windows: dict[tuple[str, str], _Window] = {}
+        self._windows: dict[tuple[str, str, str], _Window] = {}
 
     def admit(self, line: Line, now: float) -> bool:
         """Return whether a line is to be written; otherwise it is counted."""
         subject = line.agent or "/".join(line.fields.get(name, "") for name in ("nomad_cluster", "nomad_region"))
-        window = self._windows.setdefault((subject, line.fields.get("event", "")), _Window(now))
+        window = self._windows.setdefault((line.cluster, subject, line.fields.get("event", "")), _Window(now))
         if window.admitted >= MAX_LINES:
             window.omitted += 1
             return False
@@ -161,8 +163,8 @@ class LineLimits:
             del self._windows[key]
         kind = Event.TRUNCATED
         return [
-            Line(EVENTS[kind], {"event": kind, "of": event, "changes": str(window.omitted)}, subject)
-            for (subject, event), window in ended.items()
+            Line(EVENTS[kind], {"event": kind, "of": event, "changes": str(window.omitted)}, subject, cluster=cluster)
+            for (cluster, subject, event), window in ended.items()
             if window.omitted
         ]
 
@@ -173,7 +175,7 @@ class _Group:
 
     began: float
     written: int = 0
-    waiting: dict[str, Line] = field(default_factory=dict)
+    waiting: dict[AgentKey, Line] = field(default_factory=dict)
 
 
 _Key = tuple[LineKind, tuple[tuple[str, str], ...]]
@@ -196,7 +198,7 @@ class LineGroups:
         """Add a line and return whether it is to be written at once; otherwise it waits for the end of the moment."""
         group = self._group(line, now) if line.agent else None
         if group and group.written >= MAX_EQUAL_LINES:
-            group.waiting.setdefault(line.agent, line)
+            group.waiting.setdefault((line.cluster, line.agent), line)
             return False
         if group:
             group.written += 1

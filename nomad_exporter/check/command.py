@@ -33,7 +33,7 @@ from nomad_exporter.config.file import AgentEntries, File
 from nomad_exporter.config.load import RawSettings, check_credentials, load_config, locate, read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.verdict import list_known
 
@@ -122,6 +122,12 @@ def _parameters() -> list[click.Parameter]:
             help="Name of an agent to check; repeatable (default: all configured agents).",
         ),
         click.Option(
+            ["--cluster", "clusters"],
+            multiple=True,
+            metavar="NAME",
+            help="Name of a cluster to check; repeatable (default: all clusters).",
+        ),
+        click.Option(
             ["--timeout", "check_timeout"],
             type=Value(_parse_timeout, "DURATION"),
             metavar="DURATION",
@@ -151,6 +157,7 @@ def _check(
     context: click.Context,
     question: str,
     names: Collection[str],
+    clusters: Collection[str],
     check_timeout: float | None,
     wait_seconds: float | None,
     warn: bool,
@@ -162,7 +169,9 @@ def _check(
     file = read_file(raw)
     config = load_config(raw, socket.gethostname(), lambda agent: agent.name, file)
     print_warnings(config.warnings)
-    _require_known(names, config.agents)
+    _require_known("--cluster", clusters, (agent.cluster for agent in config.agents))
+    listed = [agent for agent in config.agents if not clusters or agent.cluster in clusters]
+    _require_agents(names, listed)
     names = frozenset(names)
 
     from nomad_exporter.check import reports
@@ -171,11 +180,11 @@ def _check(
     from nomad_exporter.verdicts.output import format_lines
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
-    agents = [agent for agent in config.agents if question == Question.QUORUM or not names or agent.name in names]
+    agents = [agent for agent in listed if question == Question.QUORUM or not names or agent.name in names]
     sources = reports.required_sources(question, config.thresholds)
 
     def attempt(limit: float) -> reports.Result:
-        fleet = poll_agents(agents, config.agents, sources, min(seconds, limit))
+        fleet = poll_agents(agents, listed, sources, min(seconds, limit))
         return reports.check(question, fleet, names, clock.now(), config.thresholds)
 
     if wait_seconds is None:
@@ -190,20 +199,28 @@ def _check(
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Iterable[Agent]) -> None:
     """Raise ConfigError or DocumentError for a credential file that waiting does not make readable."""
-    polled = {agent.name for agent in agents}
+    polled = {agent.key for agent in agents}
     entries: Sequence[AgentEntries] = file.agents or [{} for _ in config.agents]
-    pairs = [pair for pair in zip(config.agents, entries, strict=True) if pair[0].name in polled]
+    pairs = [pair for pair in zip(config.agents, entries, strict=True) if pair[0].key in polled]
     try:
         check_credentials([agent for agent, _ in pairs], [entry for _, entry in pairs])
     except ConfigError as error:
         raise locate(error, raw, file) from None
 
 
-def _require_known(names: Iterable[str], agents: Sequence[Agent]) -> None:
-    known = {agent.name: agent for agent in agents}
+def _require_agents(names: Collection[str], agents: Sequence[Agent]) -> None:
+    """Raise UsageError unless each name is that of exactly one agent."""
+    _require_known("--agent", names, (agent.name for agent in agents))
+    if name := min(shared_names(agents).intersection(names), default=None):
+        clusters = list_known(agent.cluster for agent in agents if agent.name == name)
+        raise click.UsageError(f"--agent {name} requires --cluster, one of {clusters}")
+
+
+def _require_known(flag: str, names: Iterable[str], choices: Iterable[str]) -> None:
+    known = dict.fromkeys(choices)
     unknown = next((name for name in names if name not in known), None)
     if unknown is not None:
-        raise click.UsageError(f"--agent must be one of {list_known(known)} (got {unknown!r})")
+        raise click.UsageError(f"{flag} must be one of {list_known(known)} (got {unknown!r})")
 
 
 def polling_seconds(timeout: float, elapsed: float) -> float:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Any
@@ -13,6 +13,7 @@ from msgspec import structs
 
 from nomad_exporter.check.collect import NOT_POLLED
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import shared_names
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, Source, enabled_sources
@@ -81,7 +82,8 @@ def check(
     is_quorum = question == Question.QUORUM  # Only the quorum depends on other agents.
     evidence = _by_cluster(filter(_may_be_server, stable)) if is_quorum else {}
     servers = {cluster: find_failures(agents) for cluster, agents in evidence.items()}
-    agents = [_check_agent(question, evaluation, servers, now) for evaluation in evaluations]
+    shared = shared_names(snapshot.agent for snapshot in fleet)
+    agents = [_check_agent(question, evaluation, servers, now, shared) for evaluation in evaluations]
     if not is_quorum or names or len(fleet) == 1:
         return Result(agents)
     return Result(agents, _check_clusters(evaluations, now, thresholds))
@@ -90,12 +92,14 @@ def check(
 # Agents.
 
 
-def _check_agent(question: str, evaluation: Evaluation, servers: Mapping[str, Failures], now: Instant) -> Report:
+def _check_agent(
+    question: str, evaluation: Evaluation, servers: Mapping[str, Failures], now: Instant, shared: Container[str]
+) -> Report:
     """Return the report about one agent; ``servers`` are the failures of the servers that are evidence, by cluster."""
     others = servers.get(evaluation.snapshot.agent.cluster, NO_FAILURES)
     failures = [*failures_of(evaluation.snapshot), *others.kinds]
     verdict = _with_remedy(_name_failures(_VERDICTS[question](evaluation), others), failures)
-    return build_report(evaluation, question, now, verdict, is_proven=verdict.is_proven(failures))
+    return build_report(evaluation, question, now, verdict, is_proven=verdict.is_proven(failures), shared=shared)
 
 
 def _live(evaluation: Evaluation) -> Verdict:
@@ -134,12 +138,12 @@ _VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {
 
 
 def _check_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:
-    fleet = {each.snapshot.agent.name: each.snapshot for each in evaluations}
+    fleet = {each.snapshot.agent.key: each.snapshot for each in evaluations}
     names = {snapshot.agent.cluster for snapshot in fleet.values()}
     regions = {cluster: _assumed_region(agents) for cluster, agents in _by_cluster(fleet.values()).items()}
     assumed = [each._replace(snapshot=_assume_labels(each.snapshot, regions)) for each in evaluations]
     clusters = clusters_with_quorum(cluster_states(assumed, names, now, thresholds))
-    return [_check_cluster(cluster, [fleet[name] for name in cluster.agents]) for cluster in clusters]
+    return [_check_cluster(cluster, [fleet[cluster.name, name] for name in cluster.agents]) for cluster in clusters]
 
 
 def _assumed_region(agents: Sequence[Snapshot]) -> str:

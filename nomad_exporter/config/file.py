@@ -17,6 +17,7 @@ are relative to the directory of the file. Every error is a ``DocumentError`` th
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -26,7 +27,7 @@ from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import build_agent
 from nomad_exporter.config.parsers import name, one_of, parse_setting
 from nomad_exporter.config.settings import AGENT, SECTIONS, SETTINGS, Setting, Settings
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, AgentKey, name_in_region
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
 
@@ -121,14 +122,21 @@ def build_agents(listed: tuple[AgentEntries, ...], settings: Settings, host_name
         field: False if setting.switch else None for field, setting in SETTINGS.items() if setting.section == AGENT
     }
     base = replace(settings, **unset)
-    agents: list[Agent] = []
-    lines: dict[str, int] = {}
-    for entries in listed:
-        agent, node = _build_agent(entries, base, host_name), entries.get("name", entries["address"])
-        if agent.name in lines:
-            node.fail(f"duplicate agent name {agent.name} (first used in line {lines[agent.name]})")
-        lines[agent.name] = node.line
-        agents.append(agent)
+    agents = [_build_agent(entries, base, host_name) for entries in listed]
+    regions = Counter(key for key, _ in {(agent.key, agent.region) for agent in agents if agent.region})
+    # The series of an agent have no label for the region.
+    agents = [
+        replace(agent, name=name_in_region(agent.name, agent.region))
+        if agent.region and regions[agent.key] > 1
+        else agent
+        for agent in agents
+    ]
+    lines: dict[AgentKey, int] = {}
+    for agent, entries in zip(agents, listed, strict=True):
+        node = entries.get("name", entries["address"])
+        if agent.key in lines:
+            node.fail(f"duplicate agent name {agent.name} (first used in line {lines[agent.key]})")
+        lines[agent.key] = node.line
     return tuple(agents)
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from base64 import b64encode
+from collections import Counter
+from collections.abc import Container, Iterable
 from dataclasses import KW_ONLY, dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
@@ -14,6 +16,9 @@ Scheme = Literal["http", "https", "unix"]
 
 DEFAULT_CLUSTER = "default"
 """Value of the label ``nomad_cluster`` if no cluster is configured."""
+
+AgentKey = tuple[str, str]
+"""What identifies an agent: the labels ``nomad_cluster`` and ``agent``."""
 
 RECOVERY_ANSWERS = 20
 """The number of answers in a row with one ID after which an address counts as that of one agent again."""
@@ -126,9 +131,29 @@ class Agent:
     proxy: Proxy | None = None
 
     @property
+    def key(self) -> AgentKey:
+        return self.cluster, self.name
+
+    @property
     def is_client(self) -> bool:
         """Whether the agent is configured as a client only: by its role, else by the name in its certificate."""
         if self.roles:
             return self.roles == {Role.CLIENT}
         name = self.tls.server_name or ""
         return name.startswith("client.") and name.endswith(".nomad")
+
+
+def name_in_region(name: str, region: str) -> str:
+    """Return the name of an agent in a cluster of several regions: as in gossip, such as ``s1.east``."""
+    return f"{name}.{region}"
+
+
+def shared_names(agents: Iterable[Agent]) -> frozenset[str]:
+    """Return the names that agents of several clusters have."""
+    return frozenset(name for name, number in Counter(agent.name for agent in agents).items() if number > 1)
+
+
+def unique_name(key: AgentKey, shared: Container[str]) -> str:
+    """Return the name of an agent for people; one of the ``shared`` names has its cluster, as in ``lab/s1``."""
+    cluster, name = key
+    return f"{cluster}/{name}" if name in shared else name

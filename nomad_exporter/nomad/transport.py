@@ -19,7 +19,7 @@ import requests
 from nomad_exporter import __version__, logs
 from nomad_exporter.credential_files import EXHAUSTED, CredentialError
 from nomad_exporter.nomad import durations
-from nomad_exporter.nomad.agent import Agent, Secret
+from nomad_exporter.nomad.agent import Agent, AgentKey, Secret
 from nomad_exporter.nomad.connections import Connections, GatewayError, ProxyError, proxy_headers
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.exchange import InvalidResponse, Limits, TooManyBytes
@@ -146,9 +146,9 @@ class Transport:
         return credentials.token.reveal() if credentials.token else None
 
 
-def find_transport(transports: Mapping[str, Transport], agent: Agent) -> Transport | None:
+def find_transport(transports: Mapping[AgentKey, Transport], agent: Agent) -> Transport | None:
     """Return the transport to ``agent``; None if its name belongs to another agent, as it can after a reload."""
-    found = transports.get(agent.name)
+    found = transports.get(agent.key)
     return found if found and found.agent == agent else None
 
 

@@ -164,7 +164,7 @@ class Poller:
         return structs.replace(reading, token=self._tokens.find(agent.cluster, token, wire.get, remaining))
 
     def _snapshot(self, agent: Agent) -> Snapshot:
-        entry = self._store.get(agent.name)
+        entry = self._store.get(agent.name, agent.cluster)
         # After a reload, another agent can have the name.
         return entry.snapshot if entry and entry.snapshot.agent == agent else Snapshot(agent)
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF, SOURCES, Source
@@ -44,12 +44,13 @@ class Store(Generic[R]):
         self._lock = threading.Lock()
         self._render = render
         self._sources = frozenset[Source[Any]](SOURCES)
-        self._entries = {agent.name: self._new_entry(agent) for agent in agents}
+        self._entries = {agent.key: self._new_entry(agent) for agent in agents}
+        self._index_names()
         self._pending = set(self._entries)
         self._unpolled = self._count_unpolled()
         self._polled_clusters: frozenset[str] = frozenset()
         # So that the leader of a server, and its followers, are found without a search through the fleet.
-        self._peers: defaultdict[Leadership, set[str]] = defaultdict(set)
+        self._peers: defaultdict[Leadership, set[AgentKey]] = defaultdict(set)
         self._last_activity = Instant(0.0, float("-inf"))
         self._is_stopped = False
 
@@ -60,19 +61,19 @@ class Store(Generic[R]):
         source is no longer polled, or after ``stop``.
         """
         with self._lock:
-            entry = self._entries.get(agent.name)
+            entry = self._entries.get(agent.key)
             if self._is_stopped or reading.source not in self._sources:
                 return ()
             if entry is None or entry.snapshot.agent != agent:
                 return ()
             snapshot, changes = apply(entry.snapshot, reading, self._committed(agent, reading))
-            self._entries[agent.name] = Entry(snapshot, self._render(snapshot, reading.source, entry.rendered))
+            self._entries[agent.key] = Entry(snapshot, self._render(snapshot, reading.source, entry.rendered))
             if reading.source is SELF:
-                self._move(agent.name, entry.snapshot.leadership, snapshot.leadership)
+                self._move(agent.key, entry.snapshot.leadership, snapshot.leadership)
             if reading.source.once_per_region and not isinstance(reading.outcome, Failure):
                 self._clear(reading.source, self._others_in_region(snapshot))
             if snapshot.is_polled and not entry.snapshot.is_polled:
-                self._pending.discard(agent.name)
+                self._pending.discard(agent.key)
                 self._unpolled[agent.cluster] -= 1
                 self._update_polled_clusters()
             return changes
@@ -88,7 +89,7 @@ class Store(Generic[R]):
     def find_behind(self, agent: Agent) -> list[Agent]:
         """Return the servers that seem behind their leader since the newest answer of ``agent``."""
         with self._lock:
-            entry = self._entries.get(agent.name)
+            entry = self._entries.get(agent.key)
             leader, peers = self._find_peers(entry.snapshot.leadership if entry else None)
             if leader is None:
                 return []
@@ -102,45 +103,44 @@ class Store(Generic[R]):
         as soon as a poll of ``health`` shows it.
         """
         with self._lock:
-            entry = self._entries.get(agent.name)
+            entry = self._entries.get(agent.key)
             _, peers = self._find_peers(entry.snapshot.leadership if entry else None)
             # A server that lags answers, too, but with old states.
-            able = (peer.agent.name for peer in peers if peer.reaches_leader and peer.replication.keeps_up)
-            return agent.name == min(able, default=None)
+            able = (peer.agent.key for peer in peers if peer.reaches_leader and peer.replication.keeps_up)
+            return agent.key == min(able, default=None)
 
-    def _others_in_region(self, snapshot: Snapshot) -> list[str]:
-        """Return the names of the other monitored servers of a region, whatever leader they report."""
+    def _others_in_region(self, snapshot: Snapshot) -> list[AgentKey]:
+        """Return the keys of the other monitored servers of a region, whatever leader they report."""
         cluster, region = snapshot.agent.cluster, snapshot.known_region
-        servers = (name for (of, _), names in self._peers.items() if of == cluster for name in names)
+        servers = (key for (of, _), keys in self._peers.items() if of == cluster for key in keys)
         return [
-            name
-            for name in servers
-            if name != snapshot.agent.name and self._entries[name].snapshot.known_region == region
+            key for key in servers if key != snapshot.agent.key and self._entries[key].snapshot.known_region == region
         ]
 
     def _find_peers(self, leadership: Leadership | None) -> tuple[Snapshot | None, list[Snapshot]]:
         """Return the monitored leader, if there is one, and all monitored servers that report its leadership."""
-        peers = [self._entries[name].snapshot for name in self._peers.get(leadership, ())] if leadership else []
+        peers = [self._entries[key].snapshot for key in self._peers.get(leadership, ())] if leadership else []
         return next((peer for peer in peers if peer.is_leader), None), peers
 
-    def _move(self, name: str, before: Leadership | None, after: Leadership | None) -> None:
+    def _move(self, key: AgentKey, before: Leadership | None, after: Leadership | None) -> None:
         """Record which leadership an agent reports, and no leadership that nobody reports any more."""
         if before and before != after:
-            self._peers[before].discard(name)
+            self._peers[before].discard(key)
             if not self._peers[before]:
                 del self._peers[before]
         if after:
-            self._peers[after].add(name)
+            self._peers[after].add(key)
 
     def replace(self, agents: Iterable[Agent]) -> None:
         """Replace the configured agents; an agent at the same address keeps its snapshot."""
         with self._lock:
             before = self._entries
-            self._entries = {agent.name: self._entry_after(before.get(agent.name), agent) for agent in agents}
+            self._entries = {agent.key: self._entry_after(before.get(agent.key), agent) for agent in agents}
+            self._index_names()
             self._pending.intersection_update(self._entries)
             self._peers.clear()
-            for name, entry in self._entries.items():
-                self._move(name, None, entry.snapshot.leadership)
+            for key, entry in self._entries.items():
+                self._move(key, None, entry.snapshot.leadership)
             self._unpolled = self._count_unpolled()
             self._update_polled_clusters()
 
@@ -168,13 +168,13 @@ class Store(Generic[R]):
             for source in set(SOURCES) - self._sources:
                 self._clear(source, tuple(self._entries))
 
-    def _clear(self, source: Source[Any], names: Iterable[str]) -> None:
+    def _clear(self, source: Source[Any], keys: Iterable[AgentKey]) -> None:
         """Discard what is known of ``source`` from these agents, except for the numbers of polls."""
-        for name in names:
-            entry = self._entries[name]
+        for key in keys:
+            entry = self._entries[key]
             if entry.snapshot[source].last:
                 snapshot = entry.snapshot.cleared(source)
-                self._entries[name] = Entry(snapshot, self._render(snapshot, source, entry.rendered))
+                self._entries[key] = Entry(snapshot, self._render(snapshot, source, entry.rendered))
 
     @property
     def pending(self) -> int:
@@ -203,13 +203,24 @@ class Store(Generic[R]):
         """The number of agents."""
         return len(self._entries)
 
-    def get(self, name: str) -> Entry[R] | None:
-        """Return the entry of the agent ``name``; None if no agent has that name."""
-        return self._entries.get(name)
+    def get(self, name: str, cluster: str = DEFAULT_CLUSTER) -> Entry[R] | None:
+        """Return the entry of an agent; None if there is no such agent."""
+        return self._entries.get((cluster, name))
+
+    def find(self, name: str) -> list[Entry[R]]:
+        """Return the entries of the agents with this name, one at most of each cluster."""
+        return [entry for cluster in self._clusters.get(name, ()) if (entry := self.get(name, cluster))]
+
+    def _index_names(self) -> None:
+        clusters: dict[str, list[str]] = {}
+        for cluster, name in self._entries:
+            clusters.setdefault(name, []).append(cluster)
+        self._clusters = clusters
+        self.shared_names = frozenset(name for name in clusters if len(clusters[name]) > 1)
 
     def _entry_after(self, before: Entry[R] | None, agent: Agent) -> Entry[R]:
-        """Return the entry of ``agent`` after a reload; what is known of it is kept at the same address and cluster."""
-        if before is None or _place(before.snapshot.agent) != _place(agent):
+        """Return the entry of ``agent`` after a reload; what is known of it is kept at the same address."""
+        if before is None or before.snapshot.agent.address != agent.address:
             return self._new_entry(agent)
         if before.snapshot.agent == agent:
             return before
@@ -219,8 +230,3 @@ class Store(Generic[R]):
     def _new_entry(self, agent: Agent) -> Entry[R]:
         snapshot = Snapshot(agent)
         return Entry(snapshot, self._render(snapshot, None, None))
-
-
-def _place(agent: Agent) -> tuple[Address, str]:
-    """Return where an agent is: settings of another place may belong to another agent."""
-    return agent.address, agent.cluster

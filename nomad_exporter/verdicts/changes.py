@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.polling.transitions import LineKind
@@ -29,12 +29,15 @@ class Line:
     agent: str = ""
     details: Mapping[str, str] = field(default_factory=dict)
     """Fields that may differ between lines that count as equal."""
+    cluster: str = DEFAULT_CLUSTER
+    """That of the agent."""
 
     @property
     def all_fields(self) -> Mapping[str, str]:
         """The fields in the order of the line."""
         agent = {"agent": self.agent} if self.agent else {}
-        return {**self.fields, **agent, **self.details}
+        cluster = {} if self.cluster == DEFAULT_CLUSTER else {"nomad_cluster": self.cluster}
+        return {**self.fields, **agent, **self.details, **cluster}
 
 
 DatedLine = tuple[Instant, Line]
@@ -61,8 +64,8 @@ class KnownAgent(NamedTuple):
     is_client: bool = False
 
 
-KnownAgents = Mapping[str, KnownAgent]
-"""What is known of each agent, by agent name."""
+KnownAgents = Mapping[AgentKey, KnownAgent]
+"""What is known of each agent."""
 
 VERDICT_EVENTS: Mapping[tuple[Question, bool], tuple[str, LineKind]] = {
     (Question.LIVE, True): ("live", LineKind("agent live")),
@@ -136,11 +139,11 @@ def next_state(
     """Return the state of the ``fleet`` now; ``polled`` are the names of the clusters that were polled."""
     agents, is_comparable = {}, thresholds == before.thresholds
     for snapshot in fleet:
-        known = before.agents.get(snapshot.agent.name)
+        known = before.agents.get(snapshot.agent.key)
         is_unchanged = known and known.news is snapshot.news and known.agent is snapshot.agent
         if not (known and is_unchanged and is_comparable and now.monotonic < known.expires):
             known = _update_agent(known, snapshot, now, thresholds)
-        agents[snapshot.agent.name] = known
+        agents[snapshot.agent.key] = known
     servers = [snapshot for snapshot, known in zip(fleet, agents.values(), strict=True) if not known.is_client]
     # Most agents are clients. They matter only if a server has not reported its region.
     relevant = servers if all(snapshot.known_region for snapshot in servers) else fleet
@@ -178,13 +181,14 @@ def _same_agent(known: KnownAgent | None, agent: Agent) -> KnownAgent:
 
 def verdict_changes(before: KnownAgents, after: KnownAgents) -> Iterator[Line]:
     """Yield a line for each verdict whose reason changed; for a first verdict only if the agent has a problem."""
-    for name, new in [(name, new) for name, new in after.items() if new is not before.get(name)]:
-        old = _same_agent(before.get(name), new.agent).verdicts
+    for new in [new for key, new in after.items() if new is not before.get(key)]:
+        old = _same_agent(before.get(new.agent.key), new.agent).verdicts
         for question, verdict in new.verdicts.items():
             silent = (old[question].reason,) if question in old else (VerdictReason.OK, VerdictReason.EXPORTER_STALLED)
             if verdict.reason not in silent:
                 event, kind = VERDICT_EVENTS[question, verdict.ok]
-                yield Line(kind, {"event": event, "reason": str(verdict.reason)}, name, {"message": verdict.message})
+                fields = {"event": event, "reason": str(verdict.reason)}
+                yield Line(kind, fields, new.agent.name, {"message": verdict.message}, new.agent.cluster)
 
 
 # Clusters.

@@ -7,6 +7,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.polling.snapshot import Snapshot
@@ -91,11 +92,11 @@ def evaluate(
     All servers of the fleet are evidence for the quorum of their cluster.
     """
     # Only the quorum depends on other agents, so other questions do not iterate over the fleet.
-    servers: Mapping[str, ServerQuorum] = {}
+    servers: Mapping[AgentKey, ServerQuorum] = {}
     if Question.QUORUM in questions:
-        servers = server_quorums(fleet, {snapshot.agent.name for snapshot in selected}, now, thresholds)
+        servers = server_quorums(fleet, {snapshot.agent.key for snapshot in selected}, now, thresholds)
     return [
-        evaluate_agent(snapshot, servers.get(snapshot.agent.name), now, thresholds, questions) for snapshot in selected
+        evaluate_agent(snapshot, servers.get(snapshot.agent.key), now, thresholds, questions) for snapshot in selected
     ]
 
 
@@ -112,9 +113,9 @@ def evaluate_agent(
 
 
 def server_quorums(
-    fleet: Iterable[Snapshot], agents: Collection[str], now: Instant, thresholds: Thresholds
-) -> Mapping[str, ServerQuorum]:
-    """Return the quorum of each server in the clusters of ``agents``, by agent name.
+    fleet: Iterable[Snapshot], agents: Collection[AgentKey], now: Instant, thresholds: Thresholds
+) -> Mapping[AgentKey, ServerQuorum]:
+    """Return the quorum of each server in the clusters of ``agents``.
 
     A server that has never answered self is missing from the result.
     """
@@ -122,9 +123,9 @@ def server_quorums(
     views = [view for snapshot in snapshots if (view := build_view(snapshot, now, thresholds))]
     unidentified = {snapshot.agent.cluster for snapshot in snapshots if _is_unidentified(snapshot)}
     return {
-        view.agent: ServerQuorum(view, state)
+        (view.cluster, view.agent): ServerQuorum(view, state)
         for cluster in group_by_cluster(views)
-        if any(view.agent in agents for view in cluster)
+        if any((view.cluster, view.agent) in agents for view in cluster)
         for state in [build_quorum_state(cluster, thresholds, cluster[0].cluster in unidentified)]
         for view in cluster
     }

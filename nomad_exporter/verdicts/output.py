@@ -35,7 +35,7 @@ def _performance_data(question: str, reports: Sequence[Report]) -> str:
     """
     if question != Question.QUORUM:
         return ""
-    is_named = len(reports) > 1 and "nomad_cluster" in reports[0].labels
+    is_named = len(reports) > 1 and "nomad_region" in reports[0].labels
     numbers = dict.fromkeys(filter(None, (_voter_numbers(report, is_named) for report in reports)))
     return f" | {' '.join(numbers)}" if len(numbers) == 1 or (numbers and is_named) else ""
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.verdicts.cluster import ClusterState
@@ -61,17 +62,26 @@ class Report(NamedTuple):
 
 
 def build_report(
-    evaluation: Evaluation, question: str, now: Instant, verdict: Verdict | None = None, *, is_proven: bool = True
+    evaluation: Evaluation,
+    question: str,
+    now: Instant,
+    verdict: Verdict | None = None,
+    *,
+    is_proven: bool = True,
+    shared: Container[str] = (),
 ) -> Report:
-    """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one."""
+    """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one.
+
+    The report names the cluster if the agent has one of the ``shared`` names.
+    """
     snapshot, verdict = evaluation.snapshot, verdict or evaluation.verdicts[Question(question)]
-    name = snapshot.agent.name
+    cluster, name = snapshot.agent.key
     failure = (snapshot[HEALTH].failure or snapshot[SELF].failure) if verdict.reason in _BY_POLL else None
     return Report(
-        name,
+        unique_name((cluster, name), shared),
         verdict,
         check_state(verdict, is_proven),
-        labels={"agent": name},
+        labels={"agent": name, "nomad_cluster": cluster} if name in shared else {"agent": name},
         details=details(evaluation, question),
         ages=ages(evaluation, question, now),
         failure=describe(failure) if failure else "",

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey, unique_name
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.polling.transitions import Event
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, DatedLine, Line
@@ -44,9 +45,12 @@ class ChangeRow:
     details: str
 
 
-def recent_changes(lines: Iterable[DatedLine], agents: Collection[str], names: Names, now: Instant) -> list[ChangeRow]:
+def recent_changes(
+    lines: Iterable[DatedLine], agents: Collection[AgentKey], names: Names, now: Instant
+) -> list[ChangeRow]:
     """Return the newest episodes, the newest first; with ``agents``, only episodes of these."""
-    episodes = build_episodes([(at, line) for at, line in lines if not agents or line.agent in agents], names)
+    selected = [(at, line) for at, line in lines if not agents or (line.cluster, line.agent) in agents]
+    episodes = build_episodes(selected, names)
     return [
         ChangeRow(moment(episode.at, now), format_list(episode.subjects), episode.text, episode.details)
         for episode in reversed(episodes[-MAX_CHANGES:])
@@ -57,7 +61,7 @@ def build_episodes(lines: Iterable[DatedLine], names: Names) -> list[Episode]:
     """Return the episodes behind the lines of the log, both with the oldest first."""
     story = _Story(names)
     for at, line in lines:
-        story.add(at, line)
+        story.add(at, replace(line, agent=unique_name((line.cluster, line.agent), names.shared)))
     return _merge(episode for episode in story.episodes if episode)
 
 
@@ -228,7 +232,7 @@ _RULES: Mapping[str, _Rule] = {
 }
 """How the lines with each ``event`` are joined; any other line is an episode of its own."""
 
-_NO_DETAILS = frozenset({"event", "remedy", "state", "agent"})
+_NO_DETAILS = frozenset({"event", "remedy", "state", "agent", "nomad_cluster"})
 """Fields of a log line that the page shows elsewhere."""
 
 

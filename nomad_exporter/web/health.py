@@ -6,7 +6,7 @@ once from the store, with the age of the answer, and with 503 if the health is u
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -117,17 +117,15 @@ def _with_age(response: Response, state: SourceState[Health], now: Instant) -> R
 def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
     """Return 200 if the verdict about every selected agent is ok, else 503; the body is a report as JSON."""
     evaluations = evaluate_agents(site, select_agents(site, request), now, [question])
-    return _verdict_response(question, _report(evaluations, question, now), evaluations, now)
+    return _verdict_response(question, _report(evaluations, question, now, site.store.shared_names), evaluations, now)
 
 
 def quorum(site: Site, request: Request, now: Instant) -> Response:
     """Return the verdict about the selected agents; if none is selected of several, about every cluster.
 
-    ``?cluster=NAME`` selects clusters by name. Raises HTTPError for an unknown cluster, and for agents and clusters.
+    ``?cluster=NAME`` selects clusters by name. Raises HTTPError for an unknown cluster.
     """
     names, agents = (dict.fromkeys(request.query_params.get(name, [])) for name in ("cluster", "agent"))
-    if names and agents:
-        raise HTTPError(400, "select agents with ?agent=NAME or clusters with ?cluster=NAME, not both")
     if agents or (site.store.size == 1 and not names):
         return verdict(Question.QUORUM, site, request, now)
     require_clusters(site, names)
@@ -148,12 +146,14 @@ def _verdict_response(
     return Response(200 if report["ok"] else 503, msgspec.json.format(compact, indent=2) + b"\n", JSON, headers)
 
 
-def _report(evaluations: Sequence[Evaluation], question: Question, now: Instant) -> Mapping[str, Any]:
+def _report(
+    evaluations: Sequence[Evaluation], question: Question, now: Instant, shared: Container[str]
+) -> Mapping[str, Any]:
     """Return the report on one agent; on several, a summary and the reports on the first failing agents."""
     if len(evaluations) == 1:
-        return to_dict(build_report(evaluations[0], question, now, evaluations[0].verdicts[question]))
+        return to_dict(build_report(evaluations[0], question, now, shared=shared))
     failing = [evaluation for evaluation in evaluations if not evaluation.verdicts[question].ok]
-    reports = [build_report(evaluation, question, now) for evaluation in failing[:MAX_FAILING]]
+    reports = [build_report(evaluation, question, now, shared=shared) for evaluation in failing[:MAX_FAILING]]
     summary = summarize(question, len(evaluations), len(evaluations) - len(failing), reports)
     if partly := [each.snapshot.agent.name for each in evaluations if each.verdicts[question].not_checked]:
         summary["message"] += f" Known by Nomad's own health check only: {format_list(partly)}."

@@ -142,11 +142,11 @@ def build_overview(
     chosen = [(state, each) for state, each in agents if selection.has_state(state)]
     shown = [cluster for cluster in clusters if has_clusters and selection.has_cluster(cluster.name)]
     rows = [cluster_row(cluster, cluster_strip(cluster, known, now)) for cluster in shown]
-    leaders = {cluster.leader.agent for cluster in clusters if cluster.leader}
+    leaders = {(cluster.name, cluster.leader.agent) for cluster in clusters if cluster.leader}
 
     def build_row(state: AgentState, evaluation: Evaluation, problems: _Problems) -> AgentRow:
         strip = agent_strip(evaluation.snapshot, state, known, now)
-        return agent_row(evaluation, problems, strip, now, is_leader=evaluation.snapshot.agent.name in leaders)
+        return agent_row(evaluation, problems, strip, now, is_leader=evaluation.snapshot.agent.key in leaders)
 
     return Overview(
         counts={state: counts[state] for state in AgentState},

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
@@ -48,6 +49,7 @@ class FailedPoll:
 class AgentRow:
     """The line of an agent."""
 
+    key: AgentKey
     name: str
     strip: Strip
     cluster: str
@@ -143,6 +145,7 @@ def agent_row(
     agent_self = snapshot[SELF].answer
     answered = [state.answered for state in snapshot.source_states if state.answered]
     return AgentRow(
+        key=snapshot.agent.key,
         name=snapshot.agent.name,
         strip=strip,
         cluster=cluster_name(snapshot.agent.cluster, snapshot.known_region),

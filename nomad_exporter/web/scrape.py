@@ -36,7 +36,9 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
 def scrape_key(request: Request) -> Hashable:
     """Return what a scrape depends on, so that clients cannot make it different by other headers and parameters."""
     has_gzip = accepts_gzip(request.headers.get("accept-encoding", ""))
-    return (*request.query_params.get("agent", []), preferred_format(request.headers.get("accept", "")), has_gzip)
+    agents = tuple(request.query_params.get("agent", ()))
+    clusters = tuple(request.query_params.get("cluster", ())) if agents else ()
+    return (agents, clusters, preferred_format(request.headers.get("accept", "")), has_gzip)
 
 
 @lru_cache(16)  # A scraper always sends the same header.

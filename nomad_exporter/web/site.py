@@ -92,15 +92,25 @@ def selects_several(site: Site, request: Request) -> bool:
 
 
 def select_agents(site: Site, request: Request) -> Entries:
-    """Return the agents that the request names, each once, or else all. Raises HTTPError for an unknown agent."""
-    names = request.query_params.get("agent")
+    """Return the agents that the request names, each once, or else all.
+
+    Raises HTTPError for an unknown agent, and for a name that several clusters have unless ``?cluster`` decides.
+    """
+    names, clusters = request.query_params.get("agent"), request.query_params.get("cluster", ())
     if not names:
         return site.store.entries()
-    named = {name: site.store.get(name) for name in names}
-    unknown = [name for name, entry in named.items() if entry is None]
-    if unknown:
-        raise HTTPError(404, f"unknown agent {unknown[0]!r} (known: {_names(site)})")
-    return tuple(entry for entry in named.values() if entry)
+    return tuple([_find_agent(site, name, clusters) for name in dict.fromkeys(names)])
+
+
+def _find_agent(site: Site, name: str, clusters: Collection[str]) -> Entry[Rendered]:
+    namesakes = {entry.snapshot.agent.cluster: entry for entry in site.store.find(name)}
+    found = [entry for cluster, entry in namesakes.items() if not clusters or cluster in clusters]
+    if not namesakes:
+        raise HTTPError(404, f"unknown agent {name!r} (known: {_names(site)})")
+    if len(found) != 1:
+        message = f"select the cluster of agent {name!r} with &cluster=NAME (known: {list_known(namesakes)})"
+        raise HTTPError(400 if found else 404, message)
+    return found[0]
 
 
 def select_agent(site: Site, request: Request) -> Entry[Rendered]:
@@ -134,4 +144,4 @@ def evaluate_clusters(site: Site, evaluations: Sequence[Evaluation], now: Instan
 
 
 def _names(site: Site) -> str:
-    return list_known(entry.snapshot.agent.name for entry in site.store.entries())
+    return list_known(dict.fromkeys(entry.snapshot.agent.name for entry in site.store.entries()))

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
 from typing import TypeVar
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
@@ -52,7 +54,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     """
     selection, refresh = _selection(site, request), _refresh(request)
     evaluations = evaluate_agents(site, select_agents(site, request), now)
-    named = request.query_params.get("agent", [])
+    named = {each.snapshot.agent.key for each in evaluations} if request.query_params.get("agent") else set()
     overview = build_overview(
         evaluations,
         _clusters(site, evaluations, now, is_complete=not named),
@@ -68,7 +70,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     if "text/html" in request.headers.get("accept", ""):
         page = _html(routes, site, request, overview, facts, changes, refresh, now)
     else:
-        page = render_text(overview, evaluations, selection, facts, changes, now)
+        page = render_text(overview, evaluations, selection, facts, changes, now, shared=names.shared)
     return page.with_header("Vary", "Accept")
 
 
@@ -85,11 +87,11 @@ def _clusters(site: Site, evaluations: Sequence[Evaluation], now: Instant, *, is
 def _facts(site: Site, evaluations: Iterable[Evaluation], overview: Overview, now: Instant) -> Mapping[str, str]:
     """Return the values of the only listed agent; nothing if there are several."""
     only = overview.only_agent
-    evaluation = next((each for each in evaluations if only and each.snapshot.agent.name == only.name), None)
+    evaluation = next((each for each in evaluations if only and each.snapshot.agent.key == only.key), None)
     if evaluation is None:
         return {}
     elected = evaluation.quorum_state.elected if evaluation.quorum_state else None
-    leader = site.store.get(elected.agent) if elected else None
+    leader = site.store.get(elected.agent, evaluation.snapshot.agent.cluster) if elected else None
     return agent_facts(evaluation.snapshot, leader.snapshot if leader else None, now)
 
 
@@ -146,6 +148,7 @@ def _html(
         facts=facts,
         changes=changes,
         routes=routes,
+        agent_query=partial(_agent_query, site.store.shared_names),
         all_url=_url(request, "all", "1"),
         # Links to other agents keep the chosen refresh.
         refresh_query=urlencode({"refresh": request.query_params.get("refresh", [])}, doseq=True),
@@ -180,3 +183,9 @@ def _url(request: Request, name: str, value: str) -> str:
     others = {key: values for key, values in request.query_params.items() if key != name}
     query = urlencode({**others, **({name: [value]} if value else {})}, doseq=True)
     return f"?{query}" if query else "./"
+
+
+def _agent_query(shared: Container[str], key: AgentKey) -> str:
+    """Return the query that selects an agent."""
+    cluster, name = key
+    return f"agent={quote(name)}" + (f"&cluster={quote(cluster)}" if name in shared else "")

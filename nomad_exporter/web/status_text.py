@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.output import format_lines, to_plain_text
@@ -28,10 +29,12 @@ def render_text(
     facts: Mapping[str, str],
     changes: Sequence[ChangeRow],
     now: Instant,
+    *,
+    shared: Container[str] = (),
 ) -> Response:
     """Return the clusters, then whether each agent is ready, the worst first, then what happened."""
     reports = [
-        build_report(each, Question.READY, now, is_proven=each.is_readiness_known)
+        build_report(each, Question.READY, now, is_proven=each.is_readiness_known, shared=shared)
         for each in evaluations
         if selection.includes(each.snapshot) and selection.has_state(each.state)
     ]
@@ -40,7 +43,7 @@ def render_text(
             *_clusters(overview),
             *([format_lines(Question.READY, reports)] if reports else []),
         ],
-        _section(LEGEND, _strips(overview)),
+        _section(LEGEND, _strips(overview, shared)),
         _section("Recent changes:", map(_change, changes)),
         _section("Values:", (f"{label + ':':<30}{text}" for label, text in _values(overview, facts))),
     )
@@ -92,12 +95,12 @@ def _cut(line: str) -> str:
     return line if len(line) <= MAX_WIDTH else f"{line[: MAX_WIDTH - 1]}…"
 
 
-def _strips(overview: Overview) -> Iterator[str]:
+def _strips(overview: Overview, shared: Container[str]) -> Iterator[str]:
     """Yield the strips of the clusters, and of the agents that are not ready or were not."""
     rows = [(row.name, row.status.replace("_", " "), row.strip) for row in overview.clusters if row.status]
     for group in overview.groups:
         agents = [row for row in group.rows if group.state is not AgentState.READY or row.strip.hour.has_trouble]
-        rows += [(row.name, group.state.text, row.strip) for row in agents]
+        rows += [(unique_name(row.key, shared), group.state.text, row.strip) for row in agents]
     for name, state, strip in rows:
         yield f"[{strip.hour.characters}] {name} {state} {strip.duration}".rstrip()
 

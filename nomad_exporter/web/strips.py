@@ -59,7 +59,7 @@ class Strip:
 
 def agent_strip(snapshot: Snapshot, state: AgentState, known: FleetState, now: Instant) -> Strip:
     """Return the strip of an agent in this state."""
-    agent = known.agents.get(snapshot.agent.name)
+    agent = known.agents.get(snapshot.agent.key)
     timeline = agent.timeline if agent else UNSEEN
     # The state may be newer than the timeline.
     newest = timeline.after(state, state.tone if snapshot.is_polled else None, now)

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad import durations
+from nomad_exporter.nomad.agent import shared_names, unique_name
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 
@@ -56,7 +57,9 @@ class Names:
     """The names in a fleet. What its agents report depends on who reports it: two clusters may use one address."""
 
     def __init__(self, fleet: Iterable[Snapshot]) -> None:
-        self._agents = {snapshot.agent.name: snapshot for snapshot in fleet}
+        snapshots = [*fleet]
+        self.shared = shared_names(snapshot.agent for snapshot in snapshots)
+        self._agents = {unique_name(snapshot.agent.key, self.shared): snapshot for snapshot in snapshots}
         self._servers = {
             (snapshot.agent.cluster, key): name
             for name, snapshot in self._agents.items()

@@ -15,10 +15,12 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
 
-OF_REGION = 'unless on (job, instance, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
+OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
 
-OF_SERVERS = 'and on (job, instance, agent) nomad_agent_info{nomad_region=~"$nomad_region", role!="client"}'
+OF_SERVERS = (
+    'and on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region=~"$nomad_region", role!="client"}'
+)
 """Limits series to servers. The role of an agent that has never answered is not known, so it is excluded."""
 
 OF_MONITORED = f"and on ({AGENT}) nomad_exporter_agent_info"

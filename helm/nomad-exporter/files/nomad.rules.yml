@@ -325,7 +325,7 @@ groups:
         expr: |
           count by (job, nomad_cluster, nomad_region) (
             group by (job, nomad_cluster, nomad_region, agent, member) (
-              (nomad_agent_leader == 1 and on (job, instance, agent) nomad_agent_leader_reachable == 1)
+              (nomad_agent_leader == 1 and on (job, instance, nomad_cluster, agent) nomad_agent_leader_reachable == 1)
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
             )
           ) > 1
@@ -420,10 +420,10 @@ groups:
           max by (job, nomad_cluster, nomad_region, member) (
             max by (job, instance, nomad_cluster, agent, member) (
               last_over_time(nomad_agent_member_status{status="failed"}[3m]) == 1
-              and on (job, instance, agent) last_over_time(nomad_agent_leader_reachable[3m]) == 1
+              and on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_leader_reachable[3m]) == 1
             )
-            * on (job, instance, agent, member) group_left (nomad_region)
-              group by (job, instance, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
+            * on (job, instance, nomad_cluster, agent, member) group_left (nomad_region)
+              group by (job, instance, nomad_cluster, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
             and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view
           )
         for: 10m
@@ -779,8 +779,8 @@ groups:
                 sum by (job, instance, nomad_cluster, agent, source, reason) (
                   count_over_time(nomad_exporter_poll_failing[5m])
                 )
-                > on (job, instance, agent) group_left ()
-                0.9 * sum by (job, instance, agent) (count_over_time(nomad_agent_live[5m]))
+                > on (job, instance, nomad_cluster, agent) group_left ()
+                0.9 * sum by (job, instance, nomad_cluster, agent) (count_over_time(nomad_agent_live[5m]))
               )
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
             )

@@ -555,8 +555,8 @@ def test_transport_to_another_agent_of_the_same_name_is_not_found() -> None:
     before, after = (Agent("s1", Address("http", LOOPBACK, port)) for port in (4646, 4647))
     wire = Transport(after, fresh_credentials(), Network())
 
-    assert find_transport({"s1": wire}, after) is wire
-    assert find_transport({"s1": wire}, before) is None
+    assert find_transport({after.key: wire}, after) is wire
+    assert find_transport({after.key: wire}, before) is None
 
 
 def test_close_leaves_no_socket_open():

@@ -96,7 +96,7 @@ def test_new_agent_is_rendered_before_its_first_poll(store: Store[Snapshot]) -> 
 def test_changed_agent_starts_over(store: Store[Snapshot], change: dict[str, Any]) -> None:
     changed = replace(AGENT, **change)
     store.replace([changed, OTHER])
-    entry = store.get("s1")
+    [entry] = store.find("s1")
 
     assert entry
     assert entry.snapshot == Snapshot(changed)
@@ -107,7 +107,7 @@ def test_agent_at_the_same_address_keeps_its_snapshot(store: Store[Snapshot], ch
     before = store.get("s1")
     changed = replace(AGENT, **change)
     store.replace([changed, OTHER])
-    entry = store.get("s1")
+    [entry] = store.find("s1")
 
     assert before
     assert entry
@@ -145,7 +145,7 @@ def test_reading_of_agent_with_old_settings_is_discarded(store: Store[Snapshot],
 def test_numbers_of_polls_of_unchanged_agent_continue(store: Store[Snapshot]) -> None:
     store.replace([same(AGENT)])
     store.record(AGENT, reading(SELF, REFUSED))
-    entry = store.get("s1")
+    [entry] = store.find("s1")
 
     assert entry
     assert (entry.snapshot[SELF].polls, entry.snapshot[SELF].failures) == (2, 1)
@@ -182,13 +182,13 @@ def test_several_agents_are_forgotten_with_the_old_settings(store: Store[Snapsho
 
 
 def has_several(store: Store[Snapshot]) -> bool:
-    entry = store.get("s1")
+    [entry] = store.find("s1")
     assert entry
     return entry.snapshot.identity.has_several
 
 
 def version_changes(store: Store[Snapshot]) -> int:
-    entry = store.get("s1")
+    [entry] = store.find("s1")
     assert entry
     return entry.snapshot.history.counts[Transition.VERSION_CHANGES][()]
 
@@ -241,7 +241,7 @@ def test_agent_that_returns_is_not_pending(new_store: Store[Snapshot]) -> None:
 
 
 def test_agent_changed_before_its_first_poll_stays_pending(new_store: Store[Snapshot]) -> None:
-    changed = replace(AGENT, cluster="west")
+    changed = replace(AGENT, address=Address("http", "127.0.0.1", 4647))
     new_store.replace([changed, OTHER])
     record_polls(new_store, AGENT)
     before = new_store.pending

@@ -37,7 +37,7 @@ NO_LEADER, UNRESPONSIVE = VerdictReason.NO_LEADER, VerdictReason.UNRESPONSIVE
 
 def known(question: Question, reason: VerdictReason) -> KnownAgents:
     """Return what is known of an agent after one verdict."""
-    return {"s1": KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
+    return {SERVER.agent.key: KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
 
 
 def lines_after(*steps: list[Snapshot], pause: float = 0.0) -> list[Line]:
@@ -77,7 +77,9 @@ def test_lines_that_differ_in_the_message_are_equal() -> None:
     lines = [
         line
         for message in ("23s ago", "24s ago")
-        for line in verdict_changes({}, {"s1": KnownAgent(SERVER.agent, {READY: Verdict(READY, NO_LEADER, message)})})
+        for line in verdict_changes(
+            {}, {SERVER.agent.key: KnownAgent(SERVER.agent, {READY: Verdict(READY, NO_LEADER, message)})}
+        )
     ]
 
     assert lines[0].fields == lines[1].fields
@@ -176,7 +178,7 @@ def test_repeated_health_is_not_evaluated_again():
     before = next_state(FleetState(), [first], (), AT, THRESHOLDS)
     after = next_state(before, [after_poll(first, HEALTH, first[HEALTH].answer)], (), AT + 5, THRESHOLDS)
 
-    assert after.agents["c1"] is before.agents["c1"]
+    assert after.agents["default", "c1"] is before.agents["default", "c1"]
 
 
 def test_late_heartbeat_is_logged_at_the_next_check():

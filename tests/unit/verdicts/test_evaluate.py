@@ -173,11 +173,15 @@ def test_only_live_is_ok_if_the_exporter_stalls() -> None:
 def test_server_quorums_need_a_self_answer() -> None:
     fleet = [*cluster(3).values(), client(), NEVER]
 
-    assert set(server_quorums(fleet, {"s1", "c1", "s9"}, AT, THRESHOLDS)) == {"s1", "s2", "s3"}
+    assert {name for _, name in server_quorums(fleet, {each.agent.key for each in fleet[2:]}, AT, THRESHOLDS)} == {
+        "s1",
+        "s2",
+        "s3",
+    }
 
 
 def test_server_quorums_skip_unrelated_clusters() -> None:
-    assert server_quorums(cluster(3).values(), {"c1"}, AT, THRESHOLDS) == {}
+    assert server_quorums(cluster(3).values(), {client().agent.key}, AT, THRESHOLDS) == {}
 
 
 # Whole fleets in any state.

@@ -82,11 +82,11 @@ def test_agent_and_cluster_have_a_timeline() -> None:
     before = known_after(FleetState(), fleet.values(), 0)
     after = known_after(before, [fleet["s1"], fleet["s2"], dead(fleet["s3"])], 1)
 
-    assert (after.agents["s3"].timeline.state, after.agents["s3"].timeline.has_beginning) == (
+    assert (after.agents["default", "s3"].timeline.state, after.agents["default", "s3"].timeline.has_beginning) == (
         AgentState.NOT_READY,
         True,
     )
-    assert after.agents["s1"].timeline is before.agents["s1"].timeline
+    assert after.agents["default", "s1"].timeline is before.agents["default", "s1"].timeline
     assert [each.timeline.state for each in after.clusters.values()] == ["no_tolerance"]
 
 
@@ -96,12 +96,12 @@ def test_reload_keeps_the_timelines_of_unchanged_agents() -> None:
     before = known_after(FleetState(), [first, second, third], 0)
     after = known_after(before, [changed, first], 1)
 
-    assert after.agents["s1"].timeline is before.agents["s1"].timeline
-    assert after.agents["s3"].timeline.since == AT + 1.0
+    assert after.agents["default", "s1"].timeline is before.agents["default", "s1"].timeline
+    assert after.agents["default", "s3"].timeline.since == AT + 1.0
     assert "s2" not in after.agents
 
 
 def test_agent_that_was_not_polled_has_no_timeline() -> None:
     [server] = cluster(1).values()
 
-    assert known_after(FleetState(), [Snapshot(server.agent)], 0).agents["s1"].timeline is UNSEEN
+    assert known_after(FleetState(), [Snapshot(server.agent)], 0).agents["default", "s1"].timeline is UNSEEN

@@ -29,8 +29,9 @@ class FixedStore(Store[Rendered]):
     """A store of given snapshots."""
 
     def __init__(self, snapshots: Iterable[Snapshot]) -> None:
-        super().__init__((), render_agent)
-        self._entries = {each.agent.name: Entry(each, render_agent(each, None, None)) for each in snapshots}
+        snapshots = [*snapshots]
+        super().__init__([each.agent for each in snapshots], render_agent)
+        self._entries = {each.agent.key: Entry(each, render_agent(each, None, None)) for each in snapshots}
         self._unpolled = self._count_unpolled()
         self._update_polled_clusters()
 
@@ -278,13 +279,6 @@ def test_unknown_cluster_is_404_with_the_known_names() -> None:
     result = response("/health/quorum?cluster=north", in_cluster("east", HEALTHY.values()))
 
     assert result.body == b"unknown cluster 'north' (known: east)\n"
-
-
-def test_agents_and_clusters_exclude_each_other() -> None:
-    result = response("/health/quorum?cluster=east&agent=east-s1", in_cluster("east", HEALTHY.values()))
-
-    assert result.status_code == 400
-    assert result.body == b"select agents with ?agent=NAME or clusters with ?cluster=NAME, not both\n"
 
 
 def test_cluster_of_clients_does_not_count_beside_others() -> None:
