@@ -44,6 +44,7 @@ class Setup:
     acl: bool = False
     tls: Tls | None = None
     enable_debug: bool = False
+    prometheus_metrics: bool = False
     encrypted: bool = False
     """Whether gossip is encrypted."""
     sets_name: bool = True

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from nomad_sim import go
+from nomad_sim.api.filters import matches
 from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader
 from nomad_sim.api.http import JSON, ApiRequest, ApiResponse, Pending, error_response, json_response
 from nomad_sim.model.agents import Agent
@@ -69,12 +70,17 @@ def _raft_server(world: World, target: Agent, peer: Peer) -> dict[str, Any]:
 
 
 def list_nodes(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
-    """Return the client nodes of the region whose ID starts with ``prefix``; with ``per_page``, one page of them."""
+    """Return the nodes of the region that match ``prefix`` and ``filter``; with ``per_page``, one page of them."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
         return _error_reply(agent, target)
     nodes = world.nodes[target.setup.region]
     selected = [nodes[id_] for id_ in sorted(nodes) if id_.startswith(request.first("prefix"))]
+    if target.setup.version.pages and (expression := request.first("filter")):
+        try:
+            selected = [node for node in selected if matches(expression, _node(node))]
+        except ValueError as error:
+            return error_response(agent.setup.version, 400, f"failed to read filter expression: {error}")
     page, following = _paginate(selected, request) if target.setup.version.pages else (selected, [])
     response = json_response([_node_stub(node) for node in page], request)
     token = {"X-Nomad-Nexttoken": following[0].setup.id} if following else {}
@@ -174,6 +180,7 @@ def _node(node: Node) -> dict[str, Any]:
         "Links": {},
         "Meta": {},
         "SecretID": "",
+        "StatusUpdatedAt": int(node.last_heartbeat + (0 if node.status == READY else node.ttl)),
         "TLSEnabled": setup.tls is not None,
     }
 

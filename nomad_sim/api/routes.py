@@ -78,8 +78,11 @@ def _join(api: NomadApi, agent: Agent, request: ApiRequest) -> ApiResponse:
     return pool.join(api.acl, api.cluster, agent, request)
 
 
-def _prometheus(_: NomadApi, agent: Agent, __: ApiRequest) -> ApiResponse:
-    return error_response(agent.setup.version, 415, "Prometheus is not enabled")
+def _prometheus(api: NomadApi, agent: Agent, request: ApiRequest) -> ApiResponse:
+    if not (agent.setup.prometheus_metrics and request.first("format") == "prometheus"):
+        return error_response(agent.setup.version, 415, "Prometheus is not enabled")
+    goroutines = stats(api.cluster.world, agent)["runtime"]["goroutines"]
+    return ApiResponse(200, f"go_goroutines {goroutines}\n".encode(), "text/plain; version=0.0.4")
 
 
 def _with_world(endpoint: Callable[..., Reply]) -> Endpoint:
