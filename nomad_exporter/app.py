@@ -7,9 +7,11 @@ import logging
 import math
 import operator
 import os
+import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields
 from functools import partial
+from itertools import chain
 from typing import Any
 
 from nomad_exporter import __version__, clock, logs
@@ -20,10 +22,12 @@ from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.config.watch import WATCH_SECONDS, WEB_WATCH_SECONDS, CurrentWebConfig, FileWatch, refuse_loss
+from nomad_exporter.discovery.discoverer import Discoverer, log_discoveries
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
@@ -79,6 +83,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         load_config,
         dropped_lines=lambda: log.dropped,
         max_descriptor=files.polls,
+        file_limit=files.limit,
         notify=notifier(os.environ),
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
@@ -108,10 +113,10 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
 
 
 class Exporter:
-    """All parts of the exporter, and the ``site`` that serves what they know. Only ``reload`` replaces parts.
+    """All parts of the exporter, and the ``site`` that serves what they know. Only ``_apply`` replaces parts.
 
     ``dropped_lines`` returns the number of dropped lines of the log. Polls use no file descriptor greater than
-    ``max_descriptor``. ``notify`` sends messages to systemd.
+    ``max_descriptor``, of the ``file_limit`` of the process. ``notify`` sends messages to systemd.
     """
 
     def __init__(
@@ -121,9 +126,10 @@ class Exporter:
         *,
         dropped_lines: Callable[[], int] = lambda: 0,
         max_descriptor: float = math.inf,
+        file_limit: float = math.inf,
         notify: Notify = lambda _: True,
     ) -> None:
-        self._notify, self._is_ready = notify, False
+        self._notify, self._is_ready, self._file_limit = notify, False, file_limit
         self._initial_config, self._config, self._load_config = config, config, load_config
         self.self_metrics = SelfMetrics(dropped_lines, has_process=not config.server.disable_exporter_metrics)
         self.record_reload("configuration", True)
@@ -135,10 +141,15 @@ class Exporter:
         self._workers = Workers("poll")
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
-        self._transports = {agent.key: self._transport(agent) for agent in config.agents}
-        self._poller = self._build_poller(config)
+        self._transports: Mapping[AgentKey, Transport] = {}
+        self._agent_jobs: Mapping[AgentKey, Sequence[PollJob]] = {}
+        self._lock = threading.Lock()
+        self._discoverer = Discoverer(self._store, self._workers.waiting, Chore("discovery", self._apply).request)
+        self._discoveries = self._discoverer.configure(config.seeds)
+        self._applied = config
+        self._replace_agents(config)
         self._schedule: Schedule = Schedule(
-            jobs=self._jobs(config),
+            jobs=self._jobs(),
             clock=clock.now,
             timetable=Timetable(),
             workers=self._workers,
@@ -206,26 +217,45 @@ class Exporter:
             raise ReloadError(str(error)) from None
         _log_warnings(config.warnings)
         _log_restart_required(self._initial_config, config)
-        self._apply(config)
+        self._config = config
+        self._apply()
         self.record_reload("configuration", True)
-        _log.info("reloaded", agents=len(config.agents))
+        _log.info("reloaded", agents=self._store.size)
 
     def record_reload(self, file: str, is_successful: bool) -> None:
         """Record the end of a reload of a kind of file in the metrics."""
         self.self_metrics.record_reload(file, clock.now() if is_successful else None)
 
-    def _apply(self, config: Config) -> None:
-        before = {agent.key: agent for agent in self._config.agents}
-        kept = {agent.key: self._transports[agent.key] for agent in config.agents if before.get(agent.key) == agent}
-        new = {agent.key: self._transport(agent) for agent in config.agents if agent.key not in kept}
+    def _apply(self) -> None:
+        """Apply the configuration and the newest discoveries. It reads no file: an unfinished edit stays out."""
+        with self._lock:
+            config, before = self._config, self._discoveries
+            polled = [entry.snapshot for entry in self._store.entries()]
+            found = self._discoverer.configure(config.seeds)
+            self._discoveries = tuple(without_duplicates(each, config.agents, polled) for each in found)
+            log_discoveries(before, self._discoveries)
+            fleet = config.for_fleet(whole_fleet(config.agents, self._discoveries))
+            if fleet is not config and fleet.poll != self._applied.poll:
+                _log_warnings(fleet.warnings)
+            if needed_files(len(self._applied.agents)) <= self._file_limit:
+                _warn_of_file_limit(fleet, self._file_limit)
+            if fleet != self._applied:
+                self._store.record_activity(clock.now())
+                self._replace_agents(fleet)
+            self._schedule.replace(self._jobs())
+            self.site = self._site(fleet)
+
+    def _replace_agents(self, config: Config) -> None:
+        """Poll the agents of ``config``. Only those that changed get new connections and jobs."""
+        kept = {agent.key: found for agent in config.agents if (found := find_transport(self._transports, agent))}
         removed = [transport for key, transport in self._transports.items() if key not in kept]
-        self._store.record_activity(clock.now())
+        has_same_polls = (config.poll, config.thresholds) == (self._applied.poll, self._applied.thresholds)
+        jobs = {key: self._agent_jobs[key] for key in kept} if has_same_polls else {}
         self._store.replace(config.agents)
         self._store.keep(enabled_sources(autopilot=config.thresholds.autopilot))
-        self._config, self._transports = config, {**kept, **new}
-        self._poller = self._build_poller(config)
-        self._schedule.replace(self._jobs(config))
-        self.site = self._site(config)
+        self._transports = {agent.key: kept.get(agent.key) or self._transport(agent) for agent in config.agents}
+        self._agent_jobs = {agent.key: jobs.get(agent.key) or self._jobs_of(agent, config) for agent in config.agents}
+        self._applied, self._poller = config, self._build_poller(config)
         self._credentials.keep(config.agents)
         for transport in removed:
             transport.close()
@@ -246,14 +276,17 @@ class Exporter:
             on_behind=lambda agent: self._schedule.hasten(_job_name(agent, SELF), REPLICATION_SECONDS),
         )
 
-    def _jobs(self, config: Config) -> list[PollJob]:
-        sources = enabled_sources(autopilot=config.thresholds.autopilot)
+    def _jobs(self) -> list[PollJob]:
+        interval, timeout = self._applied.settings.discover_interval, self._applied.poll.timeout
         # The first polls are in this order: health of all agents first, so that self finds an open connection.
+        polls = chain.from_iterable(zip(*self._agent_jobs.values(), strict=True))
+        return [*(self._discoverer.job(each, interval, timeout) for each in self._discoveries), *polls]
+
+    def _jobs_of(self, agent: Agent, config: Config) -> list[PollJob]:
         return [
             self._job(agent, source, group, interval)
-            for source in sources
+            for source in enabled_sources(autopilot=config.thresholds.autopilot)
             for group, interval in _intervals(source, config.poll).items()
-            for agent in config.agents
         ]
 
     def _job(self, agent: Agent, source: Source[Any], group: PollGroup, interval: float) -> PollJob:
@@ -287,6 +320,8 @@ class Exporter:
             reload=reload,
             recent_changes=self._change_log.recent,
             known=self._change_log.known,
+            discoveries=self._discoveries,
+            own_agent=self._config.own_agent,
         )
 
 
@@ -305,11 +340,12 @@ def _intervals(source: Source[Any], poll: PollConfig) -> Mapping[PollGroup, floa
 
 
 def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], file_limit: int) -> None:
+    seeds = [f"discover={seed.agent.address}" for seed in config.seeds]
     _log.info(
         "started",
         version=__version__,
         agents=len(config.agents),
-        monitoring=",".join(shorten([f"{agent.name}={agent.address}" for agent in config.agents])),
+        monitoring=",".join(shorten(seeds + [f"{agent.name}={agent.address}" for agent in config.agents])),
         serving=_addresses(listeners[:1]),
         scheme="https" if web.context else "http",
     )
@@ -318,6 +354,10 @@ def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], fi
     for error in web.errors:
         _log.error(error)
     _log_warnings((*config.warnings, *web.warnings))
+    _warn_of_file_limit(config, file_limit)
+
+
+def _warn_of_file_limit(config: Config, file_limit: float) -> None:
     needed = needed_files(len(config.agents))
     if file_limit < needed:
         _log.warning("limit of open files is too low for this number of agents", limit=file_limit, needed=needed)

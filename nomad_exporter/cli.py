@@ -185,9 +185,11 @@ def _check_config(config: Config, file: File) -> int:
     from nomad_exporter.config.watch import load_web_config
 
     check_credentials(config.agents, file.agents)
+    check_credentials([seed.agent for seed in config.seeds], file.seeds)
     web = load_web_config(config.server.web_config_file)
     print_warnings((*config.warnings, *web.errors, *web.warnings))
-    agents = format_list([f"{agent.name} at {agent.address}" for agent in config.agents])
+    seeds = [f"the region of {seed.agent.address}" for seed in config.seeds]
+    agents = format_list([*seeds, *(f"{agent.name} at {agent.address}" for agent in config.agents)])
     summary = f"monitoring {agents}; serving on {', '.join(map(str, config.server.listen))}"
     click.echo(printable(f"Configuration is valid: {summary}."))
     return 0

@@ -19,7 +19,16 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import RawSettings
 from nomad_exporter.config.parsers import mask_password, mask_unless_word, parse_setting
-from nomad_exporter.config.settings import AGENT, FILE_FLAG, FILE_VARIABLE, HOLD_SECRETS, SECTIONS, SETTINGS, Setting
+from nomad_exporter.config.settings import (
+    AGENT,
+    DISCOVER,
+    FILE_FLAG,
+    FILE_VARIABLE,
+    HOLD_SECRETS,
+    SECTIONS,
+    SETTINGS,
+    Setting,
+)
 from nomad_exporter.logs import printable
 
 CONTEXT: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
@@ -207,7 +216,9 @@ def _default(setting: Setting) -> Any:
 
 
 def _option(field: str, setting: Setting, has_flag: bool) -> click.Option:
-    usual = AgentOption if setting.section == AGENT and not setting.switch else click.Option
+    usual = (
+        AgentOption if setting.section in (AGENT, DISCOVER) and not (setting.switch or setting.repeat) else click.Option
+    )
     kind = usual if has_flag else EnvOnlyOption
     value_type: dict[str, Any] = (
         {"is_flag": True, "type": Switch()}

@@ -7,6 +7,8 @@ config:
   defaults: {}
   #  cluster: production
   #  token_file: /secrets/nomad/token
+  discover: []
+  #  - {address: "https://10.0.0.1:4646"}
   agents: []
   #  - {name: server-1, address: "https://10.0.0.1:4646"}
 

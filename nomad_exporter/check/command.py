@@ -169,29 +169,39 @@ def _check(
     file = read_file(raw)
     config = load_config(raw, socket.gethostname(), lambda agent: agent.name, file)
     print_warnings(config.warnings)
-    _require_known("--cluster", clusters, (agent.cluster for agent in config.agents))
+    _require_known("--cluster", clusters, (each.cluster for each in (*config.agents, *(s.agent for s in config.seeds))))
     listed = [agent for agent in config.agents if not clusters or agent.cluster in clusters]
-    _require_agents(names, listed)
-    names = frozenset(names)
+    seeds = [seed for seed in config.seeds if not clusters or seed.agent.cluster in clusters]
+    if not seeds:
+        _require_agents(names, listed)
+    names = frozenset([config.own_agent] if config.own_agent and not (names or clusters) else names)
 
     from nomad_exporter.check import reports
     from nomad_exporter.check.collect import poll_agents
+    from nomad_exporter.check.search import Search
     from nomad_exporter.check.wait import wait
     from nomad_exporter.verdicts.output import format_lines
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
-    agents = [agent for agent in listed if question == Question.QUORUM or not names or agent.name in names]
-    sources = reports.required_sources(question, config.thresholds)
+    sources, search = reports.required_sources(question, config.thresholds), Search(listed, seeds)
+
+    def to_poll(agents: Iterable[Agent]) -> list[Agent]:
+        return [agent for agent in agents if question == Question.QUORUM or not names or agent.name in names]
 
     def attempt(limit: float) -> reports.Result:
-        fleet = poll_agents(agents, listed, sources, min(seconds, limit))
+        remaining = search.run(min(seconds, limit))
+        if gap := search.find_gap(question, names):
+            return reports.Result([gap])
+        _require_agents(names, search.agents)
+        fleet = poll_agents(to_poll(search.agents), search.agents, sources, remaining)
         return reports.check(question, fleet, names, clock.now(), config.thresholds)
 
     if wait_seconds is None:
         result = attempt(seconds)
     else:
-        _check_credentials(raw, file, config, agents)
+        _check_credentials(raw, file, config, to_poll(listed))
         result = wait(attempt, clock.now, time.sleep, wait_seconds)
+    print_warnings(search.warnings)
     result = reports.downgrade_critical(result) if warn else result
     _print(reports.format_json(question, result) if as_json else format_lines(question, result.reports))
     return result.state

@@ -108,7 +108,7 @@ def _live(evaluation: Evaluation) -> Verdict:
     if is_answered_by_another(evaluation.snapshot):
         return replace(evaluation.verdicts[Question.LIVE], reason=VerdictReason.POLL_ERROR)
     if failure and failure.is_inconclusive:
-        return _failed_poll(Question.LIVE, failure)
+        return _failed_poll(Question.LIVE, evaluation.snapshot)
     return evaluation.verdicts[Question.LIVE]
 
 
@@ -116,14 +116,15 @@ def _health(evaluation: Evaluation) -> Verdict:
     """Return what Nomad reports as a verdict."""
     health = evaluation.snapshot[HEALTH]
     if health.answer is None:
-        return _failed_poll(Question.READY, health.failure)
+        return _failed_poll(Question.READY, evaluation.snapshot)
     messages = "; ".join(f"{role}: {check.message}" for role, check in sorted(health.answer.plain.checks.items()))
     reason = VerdictReason.OK if health.answer.plain.status == 200 else VerdictReason.UNHEALTHY
     return Verdict(Question.READY, reason, f"Nomad reports {messages}.")
 
 
-def _failed_poll(question: Question, failure: Failure | None) -> Verdict:
-    return poll_problem(question, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
+def _failed_poll(question: Question, snapshot: Snapshot) -> Verdict:
+    failure = snapshot[HEALTH].failure
+    return poll_problem(question, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
 
 
 _VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {

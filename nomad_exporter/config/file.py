@@ -3,6 +3,8 @@
 ::
 
     defaults: {token_file: secrets/token, ca_file: tls/ca.pem}
+    discover:
+      - {address: https://10.1.0.1:4646, cluster: west}
     agents:
       - {name: s1, address: https://10.0.0.1:4646, cluster: east, role: server, labels: {rack: a}}
     poll: {interval: 15s}
@@ -18,15 +20,16 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.model import build_agent
+from nomad_exporter.config.model import build_agent, build_seed
 from nomad_exporter.config.parsers import name, one_of, parse_setting
-from nomad_exporter.config.settings import AGENT, SECTIONS, SETTINGS, Setting, Settings
+from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting, Settings
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, AgentKey, name_in_region
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
@@ -43,7 +46,7 @@ RESERVED_LABELS = {
 AgentEntries = Mapping[str, "Node"]
 """The entries of one agent, including the defaults that apply to it, by key."""
 
-_SECTIONS = [section for section in SECTIONS if section != AGENT]
+_SECTIONS = [section for section in SECTIONS if section not in (AGENT, DISCOVER)]
 _FIELDS = {(setting.section, setting.key): field for field, setting in SETTINGS.items()}
 _OVERRIDDEN_BY = {"token": "token_file", "token_file": "token"}
 """A token of the agent overrides a default token file, and a token file of the agent a default token."""
@@ -66,11 +69,15 @@ class File:
     """Where each of these values is in the file."""
     agents: tuple[AgentEntries, ...] | None = None
     """None if the file lists no agents."""
+    seeds: tuple[AgentEntries, ...] | None = None
+    """The entries of ``discover``; None if there is no such key."""
 
     @property
     def keys(self) -> frozenset[str]:
         """The sections that have a value."""
-        return frozenset({SETTINGS[field].section for field in self.settings} | ({"agents"} if self.agents else set()))
+        return frozenset(
+            {SETTINGS[field].section for field in self.settings} | ({"agents"} if self.agents or self.seeds else set())
+        )
 
 
 def read(path: Path | None) -> File:
@@ -80,11 +87,18 @@ def read(path: Path | None) -> File:
     # PyYAML would be a tenth of the start of a command that reads no file.
     from nomad_exporter.config import yaml
 
-    top = yaml.read(path).entries({"agents", "defaults", *_SECTIONS})
+    top = yaml.read(path).entries({"agents", DISCOVER, "defaults", *_SECTIONS})
     nodes = _setting_nodes(top)
-    if "defaults" in top and "agents" not in top:
+    if "defaults" in top and top.keys().isdisjoint(("agents", DISCOVER)):
         top["defaults"].fail("has no effect without agents")
-    return File({field: _parse(field, node) for field, node in nodes.items()}, nodes, _agent_entries(top))
+    settings = {field: _parse(field, node) for field, node in nodes.items()}
+    seeds = _list_entries(top, DISCOVER, SEED_KEYS)
+    # A seed with a name is also monitored under this name, at this address.
+    agents = (*_list_entries(top, "agents", AGENT_KEYS), *(seed for seed in seeds if "name" in seed))
+    for key in ("agents", DISCOVER):
+        if key in top and not (agents or seeds):
+            top[key].fail("must list at least one agent")
+    return File(settings, nodes, agents or None, seeds or None)
 
 
 def _setting_nodes(top: Mapping[str, Node]) -> Mapping[str, Node]:
@@ -96,17 +110,13 @@ def _setting_nodes(top: Mapping[str, Node]) -> Mapping[str, Node]:
     }
 
 
-def _agent_entries(top: Mapping[str, Node]) -> tuple[AgentEntries, ...] | None:
-    if "agents" not in top:
-        return None
+def _list_entries(top: Mapping[str, Node], key: str, keys: Set[str]) -> tuple[AgentEntries, ...]:
     defaults = top["defaults"].entries(DEFAULTS_KEYS) if "defaults" in top else {}
-    if not top["agents"].items():
-        top["agents"].fail("must list at least one agent")
-    return tuple(_with_defaults(node, defaults) for node in top["agents"].items())
+    return tuple(_with_defaults(node, defaults, keys) for node in top[key].items()) if key in top else ()
 
 
-def _with_defaults(agent: Node, defaults: Mapping[str, Node]) -> AgentEntries:
-    entries = agent.entries(AGENT_KEYS)
+def _with_defaults(agent: Node, defaults: Mapping[str, Node], keys: Set[str]) -> AgentEntries:
+    entries = agent.entries(keys)
     if "address" not in entries:
         agent.fail("must have an address")
     inherited = {key: node for key, node in defaults.items() if _OVERRIDDEN_BY.get(key) not in entries}
@@ -118,10 +128,7 @@ def build_agents(listed: tuple[AgentEntries, ...], settings: Settings, host_name
 
     The settings in ``settings`` that describe an agent are ignored. ``host_name`` names a local agent without a name.
     """
-    unset: dict[str, Any] = {
-        field: False if setting.switch else None for field, setting in SETTINGS.items() if setting.section == AGENT
-    }
-    base = replace(settings, **unset)
+    base = replace(settings, **_UNSET)
     agents = [_build_agent(entries, base, host_name) for entries in listed]
     regions = Counter(key for key, _ in {(agent.key, agent.region) for agent in agents if agent.region})
     # The series of an agent have no label for the region.
@@ -140,15 +147,40 @@ def build_agents(listed: tuple[AgentEntries, ...], settings: Settings, host_name
     return tuple(agents)
 
 
+def build_seeds(listed: tuple[AgentEntries, ...], settings: Settings, host_name: str) -> tuple[Seed, ...]:
+    """Return the seeds that a file lists, as ``build_agents`` returns its agents."""
+    base, seeds = replace(settings, **_UNSET), []
+    for entries in listed:
+        try:
+            seeds.append(build_seed(_with_entries(base, DISCOVER, entries), _build_agent(entries, base, host_name)))
+        except ConfigError as error:
+            _fail(entries, error)
+    return tuple(seeds)
+
+
+_UNSET: Mapping[str, Any] = {
+    field: False if setting.switch else None
+    for field, setting in SETTINGS.items()
+    if setting.section in (AGENT, DISCOVER)
+}
+
+
 def _build_agent(entries: AgentEntries, base: Settings, host_name: str) -> Agent:
-    fields = {key: _FIELDS[AGENT, key] for key in entries if (AGENT, key) in _FIELDS}
-    values = {field: _parse(field, entries[key]) for key, field in fields.items()}
+    settings = _with_entries(base, AGENT, entries)
     facts = {field: parse(entries[key]) for key, (field, parse) in _FILE_ONLY.items() if key in entries}
     try:
-        return replace(build_agent(replace(base, **values), host_name), **facts)
+        return replace(build_agent(settings, host_name), **facts)
     except ConfigError as error:
-        problem = error.with_names(lambda field: SETTINGS[field].key).problem
-        return entries[SETTINGS[error.field].key].fail(problem)
+        _fail(entries, error)
+
+
+def _with_entries(base: Settings, section: str, entries: AgentEntries) -> Settings:
+    fields = {key: _FIELDS[section, key] for key in entries if (section, key) in _FIELDS}
+    return replace(base, **{field: _parse(field, entries[key]) for key, field in fields.items()})
+
+
+def _fail(entries: AgentEntries, error: ConfigError) -> NoReturn:
+    entries[SETTINGS[error.field].key].fail(error.with_names(lambda field: SETTINGS[field].key).problem)
 
 
 def _parse_labels(labels: Node) -> tuple[tuple[str, str], ...]:
@@ -179,6 +211,9 @@ _FILE_ONLY: Mapping[str, tuple[str, Callable[[Node], Any]]] = {
 AGENT_KEYS = {key for section, key in _FIELDS if section == AGENT} | _FILE_ONLY.keys()
 DEFAULTS_KEYS = AGENT_KEYS - {"name", "address"}
 """The keys of an agent, and those that ``defaults`` can set for all agents."""
+
+SEED_KEYS = (AGENT_KEYS | {key for section, key in _FIELDS if section == DISCOVER}) - {DISCOVER, "role"}
+"""The keys of an entry of ``discover``."""
 
 
 def _parse(field: str, node: Node) -> Any:

@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile, flag_of
 from nomad_exporter.config.file import AgentEntries, File
-from nomad_exporter.config.model import Config, build_agent, build_config
+from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
 from nomad_exporter.config.parsers import agent_url, refuse_placeholder
 from nomad_exporter.config.settings import (
     AGENT,
+    DISCOVER,
     FILE_FLAG,
     FILE_VARIABLE,
     PREFIX,
@@ -90,13 +91,23 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         texts = {field: raw.environment.get(setting.nomad[0]) for field, setting in SETTINGS.items() if setting.secret}
         secrets = {field: _parse_secret(field, text) if text else None for field, text in texts.items()}
         settings = Settings(**{**raw.values, **secrets, **from_file})
-        if file.agents is None:
-            agents, about_agents = _default_agent(raw, settings, host_name, get_node_name)
+        if file.agents or file.seeds:
+            agents = config_file.build_agents(file.agents or (), settings, host_name)
+            seeds = config_file.build_seeds(file.seeds or (), settings, host_name)
+            about_seeds = file_warnings(file.seeds or (), [seed.agent for seed in seeds])
+            about_agents = (*_ignored_settings(raw), *file_warnings(file.agents or (), agents), *about_seeds)
+        elif settings.discover:
+            agent, _ = _build_default_agent(raw, settings, host_name, lambda agent: agent.name)
+            agents, seeds = (agent,) if settings.agent_name else (), (build_seed(settings, agent),)
+            about_agents = (*default_agent_warnings(settings, raw.origins),)
         else:
-            agents = config_file.build_agents(file.agents, settings, host_name)
-            about_agents = (*_ignored_settings(raw), *file_warnings(file.agents, agents))
-        warnings = (*variable_warnings(raw.environment), *about_agents, *exposure_warnings(agents))
-        return replace(build_config(settings, agents, warnings), file=raw.file, keys=file.keys)
+            (agents, about_agents), seeds = _default_agent(raw, settings, host_name, get_node_name), ()
+        exposures = exposure_warnings((*agents, *(seed.agent for seed in seeds if seed.agent not in agents)))
+        warnings = (*variable_warnings(raw.environment), *about_agents, *exposures)
+        own = agents[0].name if agents and seeds and not file.seeds else ""
+        return replace(
+            build_config(settings, agents, warnings), seeds=seeds, own_agent=own, file=raw.file, keys=file.keys
+        )
     except ConfigError as error:
         raise locate(error, raw, file) from None
 
@@ -147,6 +158,9 @@ def _default_agent(
     raw: RawSettings, settings: Settings, host_name: str, get_node_name: GetNodeName
 ) -> tuple[tuple[Agent, ...], tuple[str, ...]]:
     """Return the agent that the settings describe, and warnings about it."""
+    for field, setting in SETTINGS.items():
+        if setting.section == DISCOVER and getattr(settings, field):
+            raise ConfigError(field, "requires {}", "discover")
     agent, warnings = _build_default_agent(raw, settings, host_name, get_node_name)
     # The file may have lost its agents.
     about_file = (f"{raw.file} lists no agents: monitoring only {agent.name} at {agent.address}",) if raw.file else ()
@@ -183,7 +197,7 @@ def _valid_name(text: str) -> str:
 def _ignored_settings(raw: RawSettings) -> Iterator[str]:
     """Yield a warning for each setting of the default agent that is set although the file lists agents."""
     for field, setting in SETTINGS.items():
-        if setting.section == AGENT and (origins := raw.origins(field)):
+        if setting.section in (AGENT, DISCOVER) and (origins := raw.origins(field)):
             yield f"{origins[0]} is ignored: the configuration file lists agents"
 
 

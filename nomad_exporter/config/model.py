@@ -6,10 +6,12 @@ import math
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
+from ipaddress import ip_network
 from pathlib import Path
 
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.settings import SETTINGS, Settings
+from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
 from nomad_exporter.nomad.models import Role
@@ -51,6 +53,10 @@ class Config:
     """The configuration of an exporter."""
 
     agents: tuple[Agent, ...]
+    seeds: tuple[Seed, ...] = ()
+    own_agent: str = ""
+    """The agent beside an exporter that discovers others; questions are about it unless they select otherwise."""
+    settings: Settings
     poll: PollConfig
     thresholds: Thresholds
     server: ServerConfig
@@ -64,12 +70,17 @@ class Config:
     keys: frozenset[str] = frozenset()
     """What the file sets."""
 
+    def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
+        """Return the configuration for the whole fleet: the agents' number can lengthen the intervals."""
+        return build_config(self.settings, agents) if self.seeds else self
+
 
 def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = ()) -> Config:
     """Return the configuration that ``settings`` describe for ``agents``. Raises ConfigError."""
     poll, about_requests = limit_requests(build_poll_config(settings), agents, settings)
     return Config(
         agents=agents,
+        settings=settings,
         poll=poll,
         thresholds=_build_thresholds(settings, poll),
         server=_build_server_config(settings),
@@ -115,6 +126,20 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
         ),
         proxy=Proxy(settings.proxy.address, settings.proxy.user_info) if settings.proxy else None,
     )
+
+
+def build_seed(settings: Settings, agent: Agent) -> Seed:
+    """Return the seed that ``settings`` describe for ``agent``. Raises ConfigError."""
+    seed = Seed(agent, allow=settings.allow or (), filter=settings.filter or "", servers_only=settings.servers_only)
+    if seed.filter and seed.servers_only:
+        raise ConfigError("filter", "cannot be used with {}", "servers_only")
+    # Behind a Unix socket, only the agent knows whether its cluster has TLS.
+    if not seed.allow and agent.address.scheme != "unix" and needs_allow(seed, agent.address):
+        ip = agent.address.ip
+        example = ip_network((ip, 24 if ip.version == 4 else 64), strict=False) if ip else "10.0.0.0/24"
+        problem = "has no verified TLS, so anybody who registers an agent would receive the token or password"
+        raise ConfigError("address", f"{problem}; set {{}} to the network of your agents, such as {example}", "allow")
+    return seed
 
 
 def default_name(address: Address, host_name: str) -> str:

@@ -125,6 +125,22 @@ def name(text: str) -> str:
     return text
 
 
+def network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
+    """Return a network such as ``10.0.0.0/16``; an address alone is a network of one."""
+    try:
+        return ipaddress.ip_network(text)
+    except ValueError:
+        raise ValueError("must be one network such as 10.0.0.0/16, with zeros after its prefix") from None
+
+
+def expression(text: str) -> str:
+    """Return a filter expression in one line; only Nomad knows whether it is valid."""
+    line = " ".join(text.strip().splitlines())
+    if not line.isprintable() or len(line) > 2000:
+        raise ValueError("must be a printable expression of at most 2000 characters")
+    return line
+
+
 def one_of(choices: Sequence[str]) -> Callable[[str], str]:
     """Return a parser that accepts only ``choices``, in lower or upper case, and returns them in lower case."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
@@ -26,7 +27,17 @@ TASK_ADDRESS = "NOMAD_UNIX_ADDR"
 AGENT = "nomad"
 """Section of the settings that describe one agent."""
 
-SECTIONS: Mapping[str, str] = {AGENT: "Agent", "poll": "Polling", "verdict": "Verdicts", "web": "Web", "log": "Logging"}
+DISCOVER = "discover"
+"""Section of the settings that describe a seed, beside those of its agent."""
+
+SECTIONS: Mapping[str, str] = {
+    AGENT: "Agent",
+    DISCOVER: "Discovery",
+    "poll": "Polling",
+    "verdict": "Verdicts",
+    "web": "Web",
+    "log": "Logging",
+}
 """The sections of settings, and the heading of each in the help and in the documentation."""
 
 
@@ -67,12 +78,13 @@ class Setting:
     @property
     def section(self) -> str:
         """Key in ``SECTIONS``, and the section in a configuration file for all but the settings of an agent."""
-        return self.name.partition(".")[0]
+        return DISCOVER if self.name.startswith("nomad.discover") else self.name.partition(".")[0]
 
     @property
     def key(self) -> str:
         """Key in the section: ``max_age`` for ``--poll.max-age``, ``name`` for ``--nomad.agent-name``."""
-        return self.name.partition(".")[2].replace("-", "_").replace(".", "_").removeprefix("agent_")
+        key = self.name.partition(".")[2].replace("-", "_").replace(".", "_")
+        return key.removeprefix("discover_" if self.section == DISCOVER else "agent_")
 
     @property
     def variables(self) -> tuple[str, ...]:
@@ -182,6 +194,20 @@ class Settings:
         parsers.proxy_url,
         metavar="URL",
     )
+    discover: bool = _switch("nomad.discover", "Monitor every agent in the region of --nomad.address.")
+    allow: tuple[IPv4Network | IPv6Network, ...] = _repeated(
+        "nomad.discover-allow",
+        "Network of discovered agents, required for a token without TLS; repeatable.",
+        parsers.network,
+        metavar="CIDR",
+    )
+    filter: str | None = _optional(
+        "nomad.discover-filter",
+        "Nomad's filter expression for the clients to monitor (default: all).",
+        parsers.expression,
+        metavar="EXPRESSION",
+    )
+    servers_only: bool = _switch("nomad.discover-servers-only", "Monitor the discovered servers, and no client.")
     interval: float = _setting(
         "poll.interval",
         "Interval between polls of /v1/agent/self and of members.",
@@ -203,6 +229,14 @@ class Settings:
         "Health interval of agents that are only clients (default: as for servers).",
         parsers.duration,
         metavar="DURATION",
+        in_check=False,
+    )
+    discover_interval: float = _setting(
+        "poll.discover-interval",
+        "Interval between searches for new and removed agents.",
+        parsers.duration,
+        metavar="DURATION",
+        default="30s",
         in_check=False,
     )
     max_requests_per_second: int | None = _optional(

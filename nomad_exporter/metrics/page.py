@@ -8,7 +8,9 @@ from operator import itemgetter
 from typing import Any
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.families import ANSWERS
+from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.nodes import NODES as NODE_FAMILIES
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
@@ -52,6 +54,13 @@ def render_page(
         if samples := b"".join(chunks):
             parts += header, samples
     return b"".join(parts)
+
+
+def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[Rendered]], format: Format) -> bytes:
+    """Render the series about discovery; ``entries`` are those of the whole fleet."""
+    samples = {family.name: b"".join([render_family(family, each, "") for each in discoveries]) for family in DISCOVERY}
+    samples[OMITTED_TARGETS.name] = render_family(OMITTED_TARGETS, [entry.snapshot for entry in entries], "")
+    return b"".join([_HEADERS[format][name] + lines for name, lines in samples.items() if lines])
 
 
 _HEADERS: Mapping[Format, Mapping[str, bytes]] = {

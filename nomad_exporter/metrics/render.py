@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.agent_self import unknown
+from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.nodes import NODES as NODE_FAMILIES
 from nomad_exporter.metrics.families.nodes import NodeInRegion, info_labels
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS, Omitted
@@ -46,6 +47,8 @@ CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
     TRANSITIONS,
     *ANSWERS.values(),
     (OMITTED_FAMILIES,),
+    DISCOVERY,
+    (OMITTED_TARGETS,),
 )
 """All known families, in the order of the exposition."""
 

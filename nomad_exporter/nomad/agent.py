@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Container, Iterable
 from dataclasses import KW_ONLY, dataclass, field
-from ipaddress import ip_address
+from functools import lru_cache
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Literal
 
@@ -59,12 +61,16 @@ class Address:
         return self.host.partition("%")[0]
 
     @property
+    def ip(self) -> IPv4Address | IPv6Address | None:
+        """The IP address, an IPv4 address in IPv6 as IPv4; None for a host name or a Unix socket."""
+        return _parse_ip(self.http_host)
+
+    @property
     def is_local(self) -> bool:
         """Whether the address is a Unix socket or a loopback address."""
-        try:
-            return self.scheme == "unix" or ip_address(self.http_host).is_loopback
-        except ValueError:
-            return self.host == "localhost" or self.host.endswith(".localhost")
+        if ip := self.ip:
+            return ip.is_loopback
+        return self.scheme == "unix" or self.host == "localhost" or self.host.endswith(".localhost")
 
     @property
     def host_port(self) -> str:
@@ -76,6 +82,31 @@ class Address:
 
     def __str__(self) -> str:
         return f"{self.scheme}://{self.host_port.replace('%', '%25') if self.host else self.path}"
+
+
+@lru_cache(1 << 15)  # Each scrape and each discovery looks at the address of every agent.
+def _parse_ip(host: str) -> IPv4Address | IPv6Address | None:
+    try:
+        ip = ip_address(host)
+    except ValueError:
+        return None
+    return getattr(ip, "ipv4_mapped", None) or ip
+
+
+_HOST_PORT = re.compile(r"(?:\[([0-9a-f:.]{2,45})\]|([a-z0-9_.-]{1,253})):([0-9]{1,5})")
+
+# The last label begins with a letter: resolvers read "0x7f.1" and "2130706433" as IP addresses.
+_HOST_NAME = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
+
+
+def advertised_address(scheme: Scheme, host_port: str) -> Address | None:
+    """Return the address that an agent advertises as ``host:port``; None unless the text names one machine."""
+    found = _HOST_PORT.fullmatch(host_port.lower())
+    if not (found and 0 < int(found[3]) <= 65535):
+        return None
+    address = Address(scheme, found[1] or found[2].removesuffix("."), int(found[3]))
+    is_usable = not ip.is_unspecified if (ip := address.ip) else _HOST_NAME.fullmatch(address.host)
+    return address if is_usable else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,6 +160,12 @@ class Agent:
     region: str = ""
     """The configured region, likewise."""
     proxy: Proxy | None = None
+    is_discovered: bool = False
+    """Whether the servers reported the agent, and with it the following fields."""
+    member: str = ""
+    """The gossip name of a server."""
+    datacenter: str = ""
+    pool: str = ""
 
     @property
     def key(self) -> AgentKey:

@@ -5,7 +5,7 @@ The table in the documentation is generated from ``FAILURE_REASONS``.
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 
 
@@ -77,8 +77,12 @@ class Failure:
     """The credential file that caused the failure: for the log and ``check``, not for pages."""
     is_client_certificate: bool = False
     """Whether the certificate that has expired is the exporter's own."""
+    is_wrong_name: bool = field(default=False, compare=False)
+    """Whether the agent's certificate lacks the expected name."""
     has_foreign_body: bool = False
     """Whether the text of an HTTP error is none of Nomad's."""
+    remedy: str = ""
+    """A more exact remedy than that of the reason."""
     is_void: bool = False
     """Whether the agent responded but could say nothing at this moment; such a poll is only counted."""
 
@@ -234,4 +238,4 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
 
 def failure_remedy(failure: Failure | None) -> str:
     """Return what to do about a failed poll; return an empty text for None."""
-    return FAILURE_REASONS[failure.reason].remedy if failure else ""
+    return failure.remedy or FAILURE_REASONS[failure.reason].remedy if failure else ""

@@ -64,6 +64,10 @@ class AgentSelf:
     datacenter: str = ""
     node_name: str = ""
     """Empty if the agent's configuration sets no name; for a client, the poller then adds that of its node."""
+    pool: str = ""
+    http_address: str = ""
+    """``host:port`` as the agent advertises it, as is ``rpc_address``."""
+    rpc_address: str = ""
     version: str = ""
     acl_enabled: bool | None = None
     tls_http: bool | None = None

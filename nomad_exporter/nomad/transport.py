@@ -149,7 +149,7 @@ class Transport:
 def find_transport(transports: Mapping[AgentKey, Transport], agent: Agent) -> Transport | None:
     """Return the transport to ``agent``; None if its name belongs to another agent, as it can after a reload."""
     found = transports.get(agent.key)
-    return found if found and found.agent == agent else None
+    return found if found and (found.agent is agent or found.agent == agent) else None
 
 
 _REJECTIONS = (401, 403, 500)
@@ -226,7 +226,14 @@ def classify(error: BaseException, seconds: float) -> Failure:
                 has_client_expired = getattr(link, "reason", None) == _CLIENT_EXPIRED
                 if has_client_expired or getattr(link, "verify_code", None) == _AGENT_EXPIRED:
                     reason = FailureReason.CERTIFICATE_EXPIRED
-                return Failure(reason, text, status=status, file=file, is_client_certificate=has_client_expired)
+                return Failure(
+                    reason,
+                    text,
+                    status=status,
+                    file=file,
+                    is_client_certificate=has_client_expired,
+                    is_wrong_name=getattr(link, "verify_code", None) in _WRONG_NAME,
+                )
         if isinstance(link, OSError):
             no_route = link.errno in _NO_ROUTE
             detail = "no route to host" if no_route else f"connection failed: {link.strerror or link}"
@@ -242,6 +249,9 @@ def is_certificate_refused(error: BaseException) -> bool:
 
 _AGENT_EXPIRED = 10
 """OpenSSL's result of a failed verification (X509_V_ERR_CERT_HAS_EXPIRED): of the agent's certificate, or its CA's."""
+
+_WRONG_NAME = (62, 64)
+"""Likewise: X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
 
 _CLIENT_EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
 """OpenSSL's reason code for the alert with which the agent refuses an expired client certificate."""

@@ -137,7 +137,8 @@ class Store(Generic[R]):
             before = self._entries
             self._entries = {agent.key: self._entry_after(before.get(agent.key), agent) for agent in agents}
             self._index_names()
-            self._pending.intersection_update(self._entries)
+            unpolled = self._pending if before else self._entries  # With discovery, the first agents come later.
+            self._pending = self._entries.keys() & unpolled
             self._peers.clear()
             for key, entry in self._entries.items():
                 self._move(key, None, entry.snapshot.leadership)
@@ -178,7 +179,7 @@ class Store(Generic[R]):
 
     @property
     def pending(self) -> int:
-        """The number of agents, of those configured at the start, whose first polls have not ended."""
+        """The number of agents, of the first ones that were monitored, whose first polls have not ended."""
         return len(self._pending)
 
     def stop(self) -> None:
@@ -220,10 +221,10 @@ class Store(Generic[R]):
 
     def _entry_after(self, before: Entry[R] | None, agent: Agent) -> Entry[R]:
         """Return the entry of ``agent`` after a reload; what is known of it is kept at the same address."""
+        if before and (before.snapshot.agent is agent or before.snapshot.agent == agent):
+            return before
         if before is None or before.snapshot.agent.address != agent.address:
             return self._new_entry(agent)
-        if before.snapshot.agent == agent:
-            return before
         snapshot = replace(before.snapshot, agent=agent)
         return Entry(snapshot, self._render(snapshot, None, None))
 

@@ -90,7 +90,7 @@ class Timetable:
         dues = (now + number / RAMP_PER_SECOND for number in itertools.count())
         for job in jobs:
             old = before.get(job.name)
-            if old and old.job == job:
+            if old and (old.job is job or old.job == job):
                 self._jobs[job.name] = before.pop(job.name)
             else:
                 self._add(_changed(old, job, now) if old else ScheduledJob(job, next(dues)))

@@ -29,7 +29,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
     failure, message = snapshot[HEALTH].failure, f"{_no_response(snapshot)}."
     if failure and failure.counts_against_life:
-        return poll_problem(Question.LIVE, failure, message)
+        return poll_problem(Question.LIVE, snapshot, failure, message)
     # The newest failure is the exporter's own, which neither adds to the evidence nor takes it away.
     return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, message)
 
@@ -50,10 +50,18 @@ def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresh
     return None
 
 
-def poll_problem(question: Question, failure: Failure | None, message: str) -> Verdict:
+def poll_problem(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
     """Return the verdict after a failed poll, with the failure's remedy unless the agent merely does not respond."""
     reason = poll_reason(failure) if failure else VerdictReason.POLL_ERROR
+    if reason is VerdictReason.UNRESPONSIVE and snapshot.agent.is_discovered and not snapshot.roles:
+        return Verdict(question, reason, message, _NEVER_REACHED)
     return Verdict(question, reason, message, failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else "")
+
+
+_NEVER_REACHED = (
+    "The agent has never answered at its discovered address. If nomad node status or nomad server members shows it as "
+    "working, only its HTTP API is not reachable from here: check advertise.http and the firewall. Otherwise start it."
+)
 
 
 def _doubt(snapshot: Snapshot, failures: int, thresholds: Thresholds) -> str:

@@ -102,14 +102,20 @@ def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Threshol
     if state.last is None:
         yield _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
     elif failure:
-        yield poll_problem(Question.READY, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
+        yield poll_problem(Question.READY, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
     elif state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
         age = humanize(state.age(now))
         yield _not_ready(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled /v1/agent/health for {age}.")
 
 
 def identity_problems(question: Question, snapshot: Snapshot) -> Iterator[Verdict]:
-    """Yield a verdict if several agents answer at the agent's address."""
+    """Yield a verdict if several agents answer at the agent's address, or another one than the discovered server."""
+    member, answer = snapshot.agent.member, snapshot[SELF].answer
+    if member and (snapshot.roles == {Role.CLIENT} or (answer and answer.name != member)):
+        message = f"Another agent than the server {member} answers at {snapshot.agent.address}."
+        yield Verdict(
+            question, VerdictReason.SEVERAL_AGENTS, message, "List the server with its address in --config.file."
+        )
     if snapshot.identity.has_several:
         ids = format_list([agent_id[:SHORT_ID] for agent_id in reversed(snapshot.identity.ids)])
         message = f"Several agents answer at the agent's address (IDs {ids})."
@@ -149,7 +155,7 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
             "; the agent may have restarted since" if state.answered and state.failure and state.failure.is_own else ""
         )
         message = f"No valid response from /v1/agent/self {since}{in_brackets(state.failure)}{restart}."
-        yield poll_problem(Question.READY, state.failure, message)
+        yield poll_problem(Question.READY, snapshot, state.failure, message)
 
 
 def _is_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
@@ -168,7 +174,7 @@ def _refused_problem(snapshot: Snapshot, refused: Instant) -> Verdict:
         message = (
             f"The agent restarted, and no poll of /v1/agent/self has succeeded since{in_brackets(agent_self.failure)}."
         )
-        return poll_problem(Question.READY, agent_self.failure, message)
+        return poll_problem(Question.READY, snapshot, agent_self.failure, message)
     if health and health.since(refused) > 0:
         return _not_ready(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
     message = "The agent refused a connection after its last response from /v1/agent/health."

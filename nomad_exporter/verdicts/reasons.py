@@ -26,6 +26,7 @@ class VerdictReason(StrEnum):
 
     OK = "ok"
     STARTING = "starting"
+    NOT_DISCOVERED = "not_discovered"
     EXPORTER_STALLED = "exporter_stalled"
     UNRESPONSIVE = "unresponsive"
     POLL_ERROR = "poll_error"
@@ -82,6 +83,14 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "proves that the agent is dead, so the agent counts as live; nothing else is known about it.",
         "Wait a few seconds. If the reason persists, check the exporter's log for failed polls.",
         yes=_LIVE,
+    ),
+    VerdictReason.NOT_DISCOVERED: ReasonRow(
+        _ALL,
+        "The exporter does not know the agents that the question is about: no address for discovery has answered since "
+        "the exporter started, or the agents are refused. Nomad itself may work.",
+        "Wait a few seconds. If the reason persists, mend the failure or the refusal that the status page names. Stop "
+        "no server meanwhile.",
+        conclusive=False,
     ),
     VerdictReason.EXPORTER_STALLED: ReasonRow(
         _ALL,

@@ -106,6 +106,11 @@ def build_cluster_report(
     )
 
 
+def build_gap_report(gap: Verdict) -> Report:
+    """Build the report on agents that discovery has not delivered."""
+    return Report("discovery", gap, check_state(gap, is_proven=False), labels={}, details={})
+
+
 # The values behind a verdict.
 
 

@@ -7,11 +7,13 @@ once from the store, with the age of the answer, and with 503 if the health is u
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 import msgspec
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.discovery.fleet import find_gap
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH
@@ -21,13 +23,20 @@ from nomad_exporter.server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict
-from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.report import age, build_cluster_report, build_report, clusters_with_quorum
-from nomad_exporter.verdicts.verdict import format_list
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.report import (
+    age,
+    build_cluster_report,
+    build_gap_report,
+    build_report,
+    clusters_with_quorum,
+)
+from nomad_exporter.verdicts.verdict import Verdict, format_list
 from nomad_exporter.web.site import (
     Site,
     evaluate_agents,
     evaluate_clusters,
+    find_agents,
     require_clusters,
     select_agent,
     select_agents,
@@ -51,6 +60,8 @@ def bridge(site: Site, request: Request, now: Instant) -> Response:
 
     An invalid request gets a 400, an unknown agent a 404.
     """
+    if gap := _find_gap(Question.LIVE, site, request):
+        return _health_response(503, {"exporter": Check(ok=False, message=gap.message)})
     try:
         entry, roles, stale = select_agent(site, request), _requested_roles(request), _requested_stale(request)
     except HTTPError as error:
@@ -116,7 +127,11 @@ def _with_age(response: Response, state: SourceState[Health], now: Instant) -> R
 
 def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
     """Return 200 if the verdict about every selected agent is ok, else 503; the body is a report as JSON."""
-    evaluations = evaluate_agents(site, select_agents(site, request), now, [question])
+    gap = _find_gap(question, site, request)
+    evaluations = [] if gap else evaluate_agents(site, select_agents(site, request), now, [question])
+    if not evaluations:
+        gap = gap or Verdict(question, VerdictReason.NOT_DISCOVERED, "No agent is known.")
+        return _verdict_response(question, to_dict(build_gap_report(gap)), (), now)
     return _verdict_response(question, _report(evaluations, question, now, site.store.shared_names), evaluations, now)
 
 
@@ -126,7 +141,7 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     ``?cluster=NAME`` selects clusters by name. Raises HTTPError for an unknown cluster.
     """
     names, agents = (dict.fromkeys(request.query_params.get(name, [])) for name in ("cluster", "agent"))
-    if agents or (site.store.size == 1 and not names):
+    if agents or (site.store.size <= 1 and not names) or _find_gap(Question.QUORUM, site, request):
         return verdict(Question.QUORUM, site, request, now)
     require_clusters(site, names)
     evaluations = evaluate_agents(site, site.store.entries(), now, [Question.QUORUM])
@@ -134,6 +149,23 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
     clusters = clusters_with_quorum(evaluate_clusters(site, selected, now))
     reports = [build_cluster_report(each, cluster_verdict(each), each.status) for each in clusters]
     return _verdict_response(Question.QUORUM, clusters_to_dict(reports), selected, now)
+
+
+def _find_gap(question: Question, site: Site, request: Request) -> Verdict | None:
+    """Return the verdict if the request is about agents that discovery has not delivered."""
+    if not site.discoveries:
+        return None
+    names, clusters = request.query_params.get("agent", ()), request.query_params.get("cluster", ())
+    if question is Question.QUORUM:
+        # Also for a known name: the server that is meant may be its namesake in a cluster that is missing.
+        return find_gap(question, site.discoveries_of(clusters), names)
+    if not names:
+        return None if question is Question.LIVE and site.store.size else find_gap(question, site.discoveries)
+    unknown = [name for name in names if not find_agents(site, name, clusters)]
+    gap = find_gap(question, site.discoveries_of(clusters), unknown) if unknown else None
+    # Nothing proves that this agent is dead, and a liveness probe would restart it.
+    is_probe = question is Question.LIVE and len(names) == 1
+    return replace(gap, reason=VerdictReason.STARTING) if gap and is_probe else gap
 
 
 def _verdict_response(

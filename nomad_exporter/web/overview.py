@@ -7,12 +7,16 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.fleet import describe, find_gap
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.timeline import Tone
+from nomad_exporter.verdicts.verdict import format_list
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
 from nomad_exporter.web.strips import agent_strip, cluster_strip
 
@@ -65,6 +69,10 @@ class Overview:
     counts: Mapping[AgentState, int]
     clusters: tuple[ClusterRow, ...]
     groups: tuple[Group, ...]
+    notes: tuple[str, ...] = ()
+    """What fails in discovery, and whom it refuses."""
+    gap: str = ""
+    """Which cluster is not discovered; empty if all are."""
 
     @property
     def total(self) -> int:
@@ -74,7 +82,8 @@ class Overview:
     @property
     def tone(self) -> Tone:
         """The colour of the page: that of the worst cluster; single agents are a warning, unless none is live."""
-        return min((self._agents_tone, *(row.tone for row in self.clusters)), key=list(Tone).index)
+        discovery = Tone.UNKNOWN if self.gap else Tone.WARN if self.notes else Tone.OK
+        return min((self._agents_tone, discovery, *(row.tone for row in self.clusters)), key=list(Tone).index)
 
     @property
     def _agents_tone(self) -> Tone:
@@ -87,12 +96,15 @@ class Overview:
         """The news of the worst cluster, else of the agents."""
         monitored = [row for row in self.clusters if row.news]
         problems = [row for row in monitored if row.tone is not Tone.OK]
+        if self.gap and not problems:
+            return self.gap
         if not monitored:
             return self._agents_news or self.summary
         if len(problems) > 1:
             return f"{problems[0].news}; {len(problems) - 1} more with problems"
         works = monitored[0].news if len(monitored) == 1 else f"All {len(monitored)} clusters work"
-        return problems[0].news if problems else ", but ".join(filter(None, (works, self._agents_news)))
+        news = self._agents_news or ("some agents may be unmonitored" if self.notes else "")
+        return problems[0].news if problems else ", but ".join(filter(None, (works, news)))
 
     @property
     def _agents_news(self) -> str:
@@ -132,6 +144,7 @@ def build_overview(
     *,
     has_all: bool = False,
     has_clusters: bool = True,
+    discoveries: Collection[Discovery] = (),
 ) -> Overview:
     """Build the content of the page from the ``clusters`` of the agents, and the timelines in ``known``.
 
@@ -148,10 +161,13 @@ def build_overview(
         strip = agent_strip(evaluation.snapshot, state, known, now)
         return agent_row(evaluation, problems, strip, now, is_leader=evaluation.snapshot.agent.key in leaders)
 
+    missing = [each.cluster for each in discoveries if find_gap(Question.READY, [each])]
     return Overview(
         counts={state: counts[state] for state in AgentState},
         clusters=tuple(sorted(rows, key=lambda row: list(Tone).index(row.tone))),
         groups=tuple(_groups(chosen, build_row, None if has_all else MAX_ROWS)),
+        notes=tuple(note for each in discoveries for note in describe(each)),
+        gap=f"{format_list(missing)}: agents not discovered" if missing else "",
     )
 
 

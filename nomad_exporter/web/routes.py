@@ -7,14 +7,17 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from urllib.parse import quote
 
 from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.discovery.fleet import find_gap
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response, text
 from nomad_exporter.server.lanes import Lane
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.health import bridge, quorum, verdict
 from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.scrape import scrape, scrape_key
+from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.site import Handler, Made, ReloadError, Route, Site, has_several, selects_several
 from nomad_exporter.web.status import status
 
@@ -39,8 +42,10 @@ def healthy(site: Site, _: Request, now: Instant) -> Response:
 def ready(site: Site, _: Request, __: Instant) -> Response:
     """Return 200 once health and self of every agent have been polled, successfully or not; until then 503.
 
-    Only the agents configured at start count, so the exporter stays ready after a reload.
+    Only the agents that were configured or discovered first count, so the exporter stays ready after a reload.
     """
+    if not site.store.size and (gap := find_gap(Question.READY, site.discoveries)):
+        return text(503, f"{gap.reason}: {gap.message}")
     pending = site.store.pending
     return text(503, f"agents not polled yet: {pending}") if pending else text(200, "ready")
 
@@ -101,6 +106,13 @@ _LINKED = (
         summary="the verdict quorum; without ?agent and with several agents, about each cluster or those of ?cluster",
         strict=True,
         takes_long=has_several,
+    ),
+    Route(
+        path="/sd",
+        handler=service_discovery,
+        summary="Prometheus' service discovery of the agents' own telemetry; ?role and ?cluster select",
+        lane=VERDICTS,
+        title="Targets",
     ),
     Route(
         path="/-/healthy",
@@ -167,13 +179,15 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
 
     async def respond(request: Request) -> Response:
         try:
-            route = _route(request, by_path)
-            if route.lane and route.takes_long(get_site(), request):
+            route, site = _route(request, by_path), get_site()
+            if route.is_probe and site.own_agent and not request.query_params.keys() & {"agent", "cluster"}:
+                request = replace(request, query=f"agent={quote(site.own_agent)}&{request.query}")
+            if route.lane and route.takes_long(site, request):
                 # On the event loop, it would delay health probes.
                 make = partial(_make, route.handler, get_site, request, clock)
                 made = await lanes[route.lane].run(request, route.key(request), make, turn="agent" in request.query)
             else:
-                made = route.handler(get_site(), request, clock())
+                made = route.handler(site, request, clock())
             return made if isinstance(made, Response) else await made
         except HTTPError as error:
             return error.to_response()

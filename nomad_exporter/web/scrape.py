@@ -8,7 +8,7 @@ from functools import lru_cache
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.family import Format
-from nomad_exporter.metrics.page import render_page
+from nomad_exporter.metrics.page import render_discovery, render_page
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.web.site import Site, evaluate_agents, evaluate_clusters, select_agents
 
@@ -25,7 +25,8 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     clusters = [each for each in evaluate_clusters(site, evaluations, now) if each.is_polled] if is_whole else []
     agents = render_page(entries, evaluations, clusters, now, site.thresholds.max_age, preferred)
     exporter = site.self_metrics.recent_page(preferred, now) if is_whole else b""
-    body = b"".join((agents, exporter, preferred.trailer))
+    discovery = render_discovery(site.discoveries, entries, preferred) if is_whole else b""
+    body = b"".join((agents, discovery, exporter, preferred.trailer))
     headers = {"Vary": "Accept, Accept-Encoding"}
     if accepts_gzip(request.headers.get("accept-encoding", "")):
         # Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9.

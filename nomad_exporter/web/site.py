@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Hashable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import KW_ONLY, dataclass
+from enum import StrEnum
+from typing import TypeVar
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.polling.store import Entry, Store
@@ -38,6 +41,13 @@ class Site:
     """Returns the newest lines of the log of changes, the oldest first."""
     known: Callable[[], FleetState] = FleetState
     """Returns what the log of changes knows of all agents and clusters, with their timelines."""
+    discoveries: Sequence[Discovery] = ()
+    own_agent: str = ""
+    """The agent that probes are about unless they select an agent or a cluster; empty for all agents."""
+
+    def discoveries_of(self, clusters: Collection[str]) -> list[Discovery]:
+        """Return the discoveries of these clusters, or of all."""
+        return [each for each in self.discoveries if not clusters or each.cluster in clusters]
 
     def is_polling(self, now: Instant) -> bool:
         """Return whether polls start or end as often as they are due; their outcome does not matter."""
@@ -102,15 +112,19 @@ def select_agents(site: Site, request: Request) -> Entries:
     return tuple([_find_agent(site, name, clusters) for name in dict.fromkeys(names)])
 
 
+def find_agents(site: Site, name: str, clusters: Collection[str]) -> list[Entry[Rendered]]:
+    """Return the agents with this name in these clusters, or in any."""
+    return [entry for entry in site.store.find(name) if not clusters or entry.snapshot.agent.cluster in clusters]
+
+
 def _find_agent(site: Site, name: str, clusters: Collection[str]) -> Entry[Rendered]:
-    namesakes = {entry.snapshot.agent.cluster: entry for entry in site.store.find(name)}
-    found = [entry for cluster, entry in namesakes.items() if not clusters or cluster in clusters]
-    if not namesakes:
-        raise HTTPError(404, f"unknown agent {name!r} (known: {_names(site)})")
-    if len(found) != 1:
-        message = f"select the cluster of agent {name!r} with &cluster=NAME (known: {list_known(namesakes)})"
+    found = find_agents(site, name, clusters)
+    if len(found) == 1:
+        return found[0]
+    if known := [entry.snapshot.agent.cluster for entry in site.store.find(name)]:
+        message = f"select the cluster of agent {name!r} with &cluster=NAME (known: {list_known(known)})"
         raise HTTPError(400 if found else 404, message)
-    return found[0]
+    raise HTTPError(404, f"unknown agent {name!r} (known: {_names(site)})")
 
 
 def select_agent(site: Site, request: Request) -> Entry[Rendered]:
@@ -123,8 +137,9 @@ def select_agent(site: Site, request: Request) -> Entry[Rendered]:
 
 
 def require_clusters(site: Site, names: Iterable[str]) -> None:
-    """Raise HTTPError if no agent belongs to a cluster of one of these names."""
+    """Raise HTTPError unless each name is that of a monitored cluster."""
     known = dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries())
+    known |= dict.fromkeys(each.cluster for each in site.discoveries)
     unknown = next((name for name in names if name not in known), None)
     if unknown is not None:
         raise HTTPError(404, f"unknown cluster {unknown!r} (known: {list_known(known)})")
@@ -145,3 +160,14 @@ def evaluate_clusters(site: Site, evaluations: Sequence[Evaluation], now: Instan
 
 def _names(site: Site) -> str:
     return list_known(dict.fromkeys(entry.snapshot.agent.name for entry in site.store.entries()))
+
+
+_E = TypeVar("_E", bound=StrEnum)
+
+
+def chosen_values(kind: type[_E], name: str, parameters: Mapping[str, Sequence[str]]) -> frozenset[_E]:
+    """Return the values of a parameter. Raises HTTPError for any other value than those of ``kind``."""
+    for value in parameters.get(name, []):
+        if value not in set(kind):
+            raise HTTPError(400, f"{name} must be {' or '.join(kind)} (got {value!r})")
+    return frozenset(map(kind, parameters.get(name, [])))

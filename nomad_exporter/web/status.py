@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from enum import StrEnum
 from functools import partial
-from typing import TypeVar
 from urllib.parse import quote, urlencode
 
 from nomad_exporter.clock import Instant
@@ -19,7 +17,15 @@ from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.episodes import ChangeRow, recent_changes
 from nomad_exporter.web.overview import Overview, Selection, build_overview
 from nomad_exporter.web.rows import agent_facts
-from nomad_exporter.web.site import Route, Site, evaluate_agents, evaluate_clusters, require_clusters, select_agents
+from nomad_exporter.web.site import (
+    Route,
+    Site,
+    chosen_values,
+    evaluate_agents,
+    evaluate_clusters,
+    require_clusters,
+    select_agents,
+)
 from nomad_exporter.web.status_text import render_text
 from nomad_exporter.web.templates import render_html
 from nomad_exporter.web.texts import Names, time_text
@@ -33,8 +39,6 @@ _REFRESH_TEXTS = {"off": "off", **{seconds: f"{seconds} s" for seconds in REFRES
 
 MAX_CLUSTER_LINKS = 20
 """The maximum number of clusters that the page offers as a filter."""
-
-_E = TypeVar("_E", bound=StrEnum)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +67,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         now,
         has_all="all" in request.query_params,
         has_clusters=not named,
+        discoveries=() if named else site.discoveries_of(selection.clusters),
     )
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_changes(), named, names, now)
@@ -103,17 +108,9 @@ def _selection(site: Site, request: Request) -> Selection:
     require_clusters(site, parameters.get("cluster", []))
     return Selection(
         frozenset(parameters.get("cluster", [])),
-        _values(Role, "role", parameters),
-        _values(AgentState, "state", parameters),
+        chosen_values(Role, "role", parameters),
+        chosen_values(AgentState, "state", parameters),
     )
-
-
-def _values(kind: type[_E], name: str, parameters: Mapping[str, Sequence[str]]) -> frozenset[_E]:
-    """Return the values of a parameter. Raises HTTPError for any other value than those of ``kind``."""
-    for value in parameters.get(name, []):
-        if value not in set(kind):
-            raise HTTPError(400, f"{name} must be {' or '.join(kind)} (got {value!r})")
-    return frozenset(map(kind, parameters.get(name, [])))
 
 
 def _refresh(request: Request) -> str:

@@ -41,6 +41,7 @@ def render_text(
     blocks = (
         [
             *_clusters(overview),
+            *map(to_plain_text, filter(None, (overview.gap, *overview.notes))),
             *([format_lines(Question.READY, reports)] if reports else []),
         ],
         _section(LEGEND, _strips(overview, shared)),

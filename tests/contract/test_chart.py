@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from nomad_exporter import __version__
+from nomad_exporter.config.file import SEED_KEYS
 from nomad_exporter.config.settings import SETTINGS
 from tools.docs.generate import CHART, DOCS, chart_values
 
@@ -52,6 +53,10 @@ def test_schema_knows_every_key_of_an_agent_but_secrets() -> None:
 
     assert set(agent) == keys("nomad") | FILE_ONLY
     assert defaults == {key: schema for key, schema in agent.items() if key not in ("name", "address")}
+
+
+def test_schema_knows_every_key_of_a_seed_but_secrets():
+    assert set(CONFIG["discover"]["items"]["properties"]) == SEED_KEYS - {"token", "http_auth"}
 
 
 def undocumented(values: dict[str, Any], documented: Collection[str], prefix: str = "") -> Iterator[str]:

@@ -177,10 +177,16 @@ CASES = [
         is_about_exporter=True,
     ),
     Case("NomadPollFailing", WARNING, [(r"poll_failing.*unauthorized", [(1, LENGTH)])], delay=4),
+    Case("NomadDiscoveryFailing", CRITICAL, [("discovery_agents", [(0, LENGTH)])]),
+    Case("NomadDiscoveryFailing", WARNING, [("discovery_failing", [(1, LENGTH)])]),
+    Case("NomadAgentsRefused", WARNING, [("refused_agents", [(1, LENGTH)])]),
     Case("NomadExporterReloadFailed", WARNING, [flat("last_reload_successful", 0)], is_about_exporter=True),
 ]
 
 ABSENT_AT_FIRST = (
+    'nomad_exporter_discovery_agents{TARGET,nomad_cluster="lab",nomad_region="unknown",state="polled"}',
+    'nomad_exporter_discovery_failing{ABOUT,nomad_region="global",reason="refused"}',
+    'nomad_exporter_discovery_refused_agents{ABOUT,nomad_region="global",reason="not_allowed"}',
     'nomad_agent_info{ABOUT,agent="c1",member="c1",nomad_region="global",role="client",version="1.10.5"}',
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="leader_contact_lost"}',
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="raft_apply_lag"}',
@@ -194,6 +200,9 @@ ABSENT_AT_FIRST = (
 
 def healthy(instance: str = "e1:9441", minutes: float = 2 * LENGTH) -> Series:
     """Return the series of an exporter that sees no fault."""
-    about = f'job="nomad",instance="{instance}",nomad_cluster="prod"'
-    absent: Series = {key.replace("ABOUT", about): [(None, minutes)] for key in ABSENT_AT_FIRST}
+    target = f'job="nomad",instance="{instance}"'
+    about = f'{target},nomad_cluster="prod"'
+    absent: Series = {
+        key.replace("ABOUT", about).replace("TARGET", target): [(None, minutes)] for key in ABSENT_AT_FIRST
+    }
     return {**cluster(instance=instance, minutes=minutes), **absent}

@@ -82,14 +82,14 @@ def running_loop(new_loop: Callable[[], asyncio.AbstractEventLoop] = uvloop.new_
 class SimCluster:
     """The agents of ``api``, each with a listener on its own port while the agent runs."""
 
-    def __init__(self, api: NomadApi, event_loop: EventLoop) -> None:
+    def __init__(self, api: NomadApi, event_loop: EventLoop, address=lambda _: LOOPBACK) -> None:
         self.cluster = api.cluster
         self._api = api
         self._event_loop = event_loop
         self._lock = asyncio.Lock()
         self._ahead = 0.0
         self._listeners: Mapping[str, Listener] = {
-            name: event_loop.start_listener(self._application(name), tls=_context(agent.setup))
+            name: event_loop.start_listener(self._application(name), address(agent.setup), tls=_context(agent.setup))
             for name, agent in api.cluster.world.agents.items()
         }
         self.do(lambda _: None)

@@ -75,6 +75,10 @@ def unreachable_agents(pair: Pair) -> Mapping[str, Any]:
     return {"agents": [{**agent, "address": "https://127.0.0.1:1"} for agent in pair.config["agents"]]}
 
 
+def other_network(pair):
+    return {"discover": [{"address": pair.config["agents"][0]["address"], "cluster": "lab", "allow": ["127.9.0.0/16"]}]}
+
+
 def short_certificate(pair: Pair) -> Mapping[str, Any]:
     """Return credentials with a client certificate that expires in twelve hours."""
     file = str(pair.folder / "client.pem")
@@ -125,6 +129,11 @@ FAULTS: Mapping[str, tuple[Fault, set[tuple[str, str]]]] = {
         configured(unreachable_agents),
         {("NomadExportersDisagree", "warning")},
     ),
+    "dead seed": (
+        configured(lambda _: {"discover": [{"address": "https://127.0.0.1:1", "cluster": "lab"}]}),
+        {("NomadDiscoveryFailing", "critical"), ("NomadDiscoveryFailing", "warning")},
+    ),
+    "refused agents": (configured(other_network), {("NomadAgentsRefused", "warning")}),
     "proxy that is down": (dead_proxy, {("NomadAllPollsFailing", "critical")}),
     "token near its end": (expiring_token, {("NomadExporterTokenExpiring", "warning")}),
     "certificate near its end": (

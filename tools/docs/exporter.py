@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Any
 
 from nomad_exporter import cli
-from nomad_exporter.config.settings import AGENT, SECTIONS, SETTINGS, Setting
+from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family, Format
 from nomad_exporter.metrics.render import CATALOGUE
@@ -40,7 +40,8 @@ def _file_options() -> Iterator[Row]:
 
 def _setting(setting: Setting) -> Row:
     flag = "none (a secret)" if setting.secret else f"`{setting.flag}`"
-    key = f"`agents[].{setting.key}`" if setting.section == AGENT else f"`{setting.section}.{setting.key}`"
+    place = {AGENT: "agents[]", DISCOVER: "discover[]"}.get(setting.section, setting.section)
+    key = "an entry in `discover`" if setting.key == DISCOVER else f"`{place}.{setting.key}`"
     default = f"`{setting.default}`" if setting.default else ""
     return flag, code_list(setting.variables), key, default, mark_code(setting.help)
 

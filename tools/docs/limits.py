@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from nomad_exporter import change_log, credential_files, logs, open_files
 from nomad_exporter.config import load, yaml
+from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import credentials, durations, exchange, sockets, stats
 from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
@@ -59,6 +60,14 @@ LIMITS = (
     Limit("regions of these members", str(members.REGIONS_LIMIT), f"`nomad_agent_members` has no others; {_OMITTED}"),
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
     Limit("distinct nodes of a region in an hour", f"{render.NODES_PER_HOUR:,}", _OMITTED),
+    Limit(
+        "lost nodes of a region that discovery polls", f"{inventory.MAX_DOWN:,}", "those that were lost first are not"
+    ),
+    Limit(
+        "time for one discovery of a cluster",
+        durations.text(discoverer.ROUND_SECONDS),
+        "it fails; the next one goes on",
+    ),
     Limit("servers of one autopilot answer", str(autopilot.SERVERS_LIMIT), _TOO_LARGE),
     Limit("unknown stats of one answer", str(agent_self.UNKNOWN_LIMIT), _OMITTED),
     Limit("unknown stats of one agent whose kind is learned", str(stats.KINDS_LIMIT), "the others count as numbers"),

@@ -9,7 +9,10 @@ import click
 
 from nomad_exporter import cli, logs
 from nomad_exporter.config import file, web_file
-from nomad_exporter.config.settings import AGENT, FILE_VARIABLE, SETTINGS
+from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, SETTINGS
+from nomad_exporter.discovery.targets import target_group
+from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES, DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
 from nomad_exporter.metrics.families.transitions import CHANGES
 from nomad_exporter.metrics.families.verdicts import CLUSTERS
@@ -19,6 +22,7 @@ from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES,
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
 from nomad_exporter.polling.history import PROOFS
+from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.polling.transitions import Event
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
@@ -29,6 +33,7 @@ from nomad_exporter.verdicts.quorum import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.web.routes import ROUTES
+from tests.support.answers import AGENT as AN_AGENT
 from tools.dashboards.generate import BOARDS
 from tools.docs.exporter import own_metrics
 from tools.docs.generate import documented_values
@@ -58,8 +63,11 @@ def variables() -> Iterator[str]:
 
 def file_keys() -> Iterator[str]:
     yield from (f"agents[].{key}" for key in file.AGENT_KEYS)
+    yield from (f"discover[].{key}" for key in file.SEED_KEYS)
     yield from (f"defaults.{key}" for key in file.DEFAULTS_KEYS)
-    yield from (f"{setting.section}.{setting.key}" for setting in SETTINGS.values() if setting.section != AGENT)
+    yield from (
+        f"{setting.section}.{setting.key}" for setting in SETTINGS.values() if setting.section not in (AGENT, DISCOVER)
+    )
 
 
 def web_file_keys() -> Iterator[str]:
@@ -93,7 +101,9 @@ def events() -> Iterator[str]:
 def metrics() -> Iterator[str]:
     """Yield each metric with its labels and its type, except those of the process and of Python."""
     for family in chain(*CATALOGUE):
-        about_agent = () if family in (*CLUSTERS, OMITTED_FAMILIES) else ("agent", "nomad_cluster")
+        about_agent = (
+            () if family in (*CLUSTERS, *DISCOVERY, OMITTED_FAMILIES, OMITTED_TARGETS) else ("agent", "nomad_cluster")
+        )
         yield _metric(family.name, (*about_agent, *family.labels), family.type)
     yield from (_metric(name, labels, kind) for name, kind, labels, _ in own_metrics())
 
@@ -132,11 +142,14 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_cluster_servers{state="*"}': COUNTED_STATES,
     'nomad_cluster_state{state="*"}': ClusterStatus,
     'nomad_cluster_voters{health="*"}': VoterHealth,
+    'nomad_exporter_discovery_agents{state="*"}': DISCOVERED_STATES,
+    'nomad_exporter_discovery_refused_agents{reason="*"}': Refusal,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
     'nomad_exporter_polls_total{source="*"}': [source.name for source in SOURCES],
     'nomad_node_status{status="*"}': NODE_STATUSES,
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),
+    "/sd labels: *": target_group(Snapshot(AN_AGENT), AN_AGENT.address)["labels"],
     "/?role=*": Role,
     "/?state=*": AgentState,
     "/health?type=*": Role,

@@ -897,3 +897,51 @@ groups:
           description: >-
             Do not restart it before the file is right. First look: `nomad-exporter --config.check` with the same options.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterReloadFailed'
+
+      # After a restart, an exporter knows no agent until a seed answers: no other alert about this cluster can fire.
+      - alert: NomadDiscoveryFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
+          unless on (job, nomad_cluster) last_over_time(nomad_agent_live[3m])
+        for: 5m
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            No agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is discovered: nobody watches this cluster.
+          description: >-
+            Nomad may work, or all its servers may be down.
+            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
+
+      # Longer than an election or a reboot. The agents that are known stay monitored.
+      - alert: NomadDiscoveryFailing
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing[3m]))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Discovery of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fails: new agents are not monitored.
+          description: >-
+            The known agents still are. Do not restart the exporter: it would forget them.
+            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
+
+      # A network that is missing in the configuration, or a stranger.
+      - alert: NomadAgentsRefused
+        expr: |
+          max by (job, nomad_cluster, nomad_region, reason) (last_over_time(nomad_exporter_discovery_refused_agents[3m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $value }} agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not monitored:
+            {{ $labels.reason }}.
+          description: >-
+            They received no token. Find out whose they are before you allow them.
+            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'

@@ -46,6 +46,15 @@ class _Server(msgspec.Struct, rename="pascal"):
     bootstrap_expect: msgspec.Raw = msgspec.Raw()
 
 
+class _Client(msgspec.Struct, rename="pascal"):
+    node_pool: msgspec.Raw = msgspec.Raw()
+
+
+class _Advertised(msgspec.Struct, rename="upper"):
+    http: msgspec.Raw = msgspec.Raw()
+    rpc: msgspec.Raw = msgspec.Raw()
+
+
 class _TlsConfig(msgspec.Struct):
     http: bool | None = msgspec.field(default=None, name="EnableHTTP")
     verify: bool | None = msgspec.field(default=None, name="VerifyHTTPSClient")
@@ -64,6 +73,8 @@ class _Config(msgspec.Struct, rename="pascal"):
     version: msgspec.Raw = msgspec.Raw()
     version_prerelease: msgspec.Raw = msgspec.Raw()
     server: msgspec.Raw = msgspec.Raw()
+    client: msgspec.Raw = msgspec.Raw()
+    advertise_addrs: msgspec.Raw = msgspec.Raw()
     acl: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="ACL")
     tls: msgspec.Raw = msgspec.field(default=msgspec.Raw(), name="TLSConfig")
 
@@ -71,6 +82,8 @@ class _Config(msgspec.Struct, rename="pascal"):
 _BODY = Decoder(_Body)
 _ENABLED = Decoder(_Enabled)
 _SERVER_CONFIG = Decoder(_Server)
+_CLIENT_CONFIG = Decoder(_Client)
+_ADVERTISED = Decoder(_Advertised)
 _TLS_CONFIG = Decoder(_TlsConfig)
 _VERSION = Decoder(_Version)
 _CONFIG = Decoder(_Config)
@@ -88,6 +101,8 @@ def decode(reply: Reply) -> AgentSelf:
         raise ValueError("no stats of a server or a client")
     config = decoder.read(content.config, _CONFIG, "config") or _Config()
     tls = decoder.read(config.tls, _TLS_CONFIG, "config.TLSConfig") or _TlsConfig()
+    client = decoder.read(config.client, _CLIENT_CONFIG, "config.Client") or _Client()
+    advertised = decoder.read(config.advertise_addrs, _ADVERTISED, "config.AdvertiseAddrs") or _Advertised()
     member = decode_member(content.member, decoder, "member")
     unknown, omitted = _select_unknown(texts)
     return AgentSelf(
@@ -95,6 +110,9 @@ def decode(reply: Reply) -> AgentSelf:
         region=decoder.text(config.region, "config.Region"),
         datacenter=decoder.text(config.datacenter, "config.Datacenter"),
         node_name=decoder.text(config.node_name, "config.NodeName"),
+        pool=decoder.text(client.node_pool, "config.Client.NodePool") if Role.CLIENT in roles else "",
+        http_address=decoder.text(advertised.http, "config.AdvertiseAddrs.HTTP"),
+        rpc_address=decoder.text(advertised.rpc, "config.AdvertiseAddrs.RPC"),
         version=_decode_version(config, decoder),
         acl_enabled=(decoder.read(config.acl, _ENABLED, "config.ACL") or _Enabled()).enabled,
         tls_http=tls.http,

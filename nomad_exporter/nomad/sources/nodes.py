@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Annotated
 from urllib.parse import quote
 
@@ -42,6 +42,11 @@ class Node:
     """An index of the Raft log, as is ``modify_index``."""
     modify_index: int = 0
 
+    @property
+    def is_lost(self) -> bool:
+        """Whether the node is down and eligible: nobody drained it before."""
+        return self.status == DOWN and bool(self.eligible)
+
 
 @dataclass(frozen=True, eq=False)
 class Nodes:
@@ -55,6 +60,7 @@ class Nodes:
     """Where the next page begins; empty if there is none."""
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
+    has_leader: bool = True
 
     @cached_property
     def current(self) -> tuple[Node, ...]:
@@ -69,8 +75,8 @@ class Nodes:
 
     @cached_property
     def lost(self) -> tuple[str, ...]:
-        """The names of the current nodes that are down and eligible: nobody drained them before."""
-        return tuple(node.name for node in self.current if node.status == DOWN and node.eligible)
+        """The names of the current nodes that are lost."""
+        return tuple(node.name for node in self.current if node.is_lost)
 
 
 def _without_replaced(nodes: Collection[Node]) -> list[Node]:
@@ -142,8 +148,13 @@ def decode(reply: Reply) -> Nodes:
     Raises NoLeader if the server knew no leader, ValueError or a msgspec error if the body is no list, and TooMany for
     more than ``NODES_LIMIT`` nodes.
     """
-    if reply.headers.get(b"x-nomad-knownleader") == b"false":
+    nodes = _decode_list(reply)
+    if not nodes.has_leader:
         raise NoLeader  # Without a leader, no state changes, whatever happens to a node.
+    return nodes
+
+
+def _decode_list(reply: Reply) -> Nodes:
     raw_nodes = _BODY.decode(reply.body)
     if len(raw_nodes) > NODES_LIMIT:
         raise TooMany(f"more than {NODES_LIMIT} nodes")
@@ -158,6 +169,7 @@ def decode(reply: Reply) -> Nodes:
         int(index) if index else None,
         reply.headers.get(b"x-nomad-nexttoken", b"").decode("latin-1"),
         tuple(decoder.invalid_fields),
+        has_leader=reply.headers.get(b"x-nomad-knownleader") != b"false",
     )
 
 
@@ -185,10 +197,10 @@ def _decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
     )
 
 
-def _request(get: Get[Nodes], clock: Clock, seconds: float, previous: Nodes | None) -> Nodes | Failure:
+def _request(get: Get[Nodes], clock: Clock, seconds: float, previous: Nodes | None, query: str = "") -> Nodes | Failure:
     """Request the first node and, if any node has changed since the ``previous`` answer, the pages with the others."""
     began = clock()
-    page = get(FIRST_PAGE, seconds)
+    page = get(FIRST_PAGE + query, seconds)
     if isinstance(page, Failure):
         return page
     if previous and page.index is not None and page.index == previous.index:
@@ -197,7 +209,7 @@ def _request(get: Get[Nodes], clock: Clock, seconds: float, previous: Nodes | No
     while page.next_token:
         remaining = seconds - clock().since(began)
         path = f"{PATH}?stale&per_page={PAGE_SIZE}&next_token={quote(page.next_token, safe='')}"
-        following = get(path, remaining) if remaining > 0 else _NO_TIME_LEFT
+        following = get(path + query, remaining) if remaining > 0 else _NO_TIME_LEFT
         if isinstance(following, Failure):
             return replace(following, has_partial_response=True)
         page = following
@@ -231,3 +243,14 @@ NODES = Source(
     once_per_region=True,
     requests=_request,
 )
+
+
+# Every version selects by the prefix of the ID, and hardly a node has this one.
+NODES_INDEX = replace(NODES, path=f"{FIRST_PAGE}&prefix=00000000", decode=_decode_list, requests=None)
+"""The index of the list and whether there is a leader, without the nodes."""
+
+
+def matching_nodes(expression: str) -> Source[Nodes]:
+    """Return the source of the nodes that match a filter expression, or of all; it also answers without a leader."""
+    query = f"&filter={quote(expression, safe='')}" if expression else ""
+    return replace(NODES, decode=_decode_list, requests=partial(_request, query=query))

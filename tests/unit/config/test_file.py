@@ -316,7 +316,9 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
     ("text", "line"),
     [
         pytest.param(
-            "agent: []", "fleet.yml:1: agent: unknown key; known: agents, defaults, log, poll, verdict, web", id="top"
+            "agent: []",
+            "fleet.yml:1: agent: unknown key; known: agents, defaults, discover, log, poll, verdict, web",
+            id="top",
         ),
         pytest.param(
             ONE + "web:\n  port: 1",
@@ -339,7 +341,8 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         pytest.param(
             ONE + "poll: {health-interval: 1s}",
             "fleet.yml:2: poll.health-interval: unknown key; "
-            "known: autopilot, client_health_interval, health_interval, interval, max_age, max_requests_per_second, "
+            "known: autopilot, client_health_interval, discover_interval, health_interval, "
+            "interval, max_age, max_requests_per_second, "
             "timeout",
             id="a flag's spelling",
         ),

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.metrics.families.discovery import DISCOVERY
 from nomad_exporter.metrics.families.verdicts import CLUSTERS
 from nomad_exporter.metrics.family import Family, Format, counts, info, one, states
 from nomad_exporter.metrics.render import CATALOGUE
@@ -35,12 +36,14 @@ TARGET_LABELS = {"job", "instance", "namespace", "pod", "container", "service", 
 """Labels that Prometheus or its operator sets on a target; Prometheus would rename ours to ``exported_…``."""
 
 ORIGIN = re.compile(
-    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|({'|'.join(map(str, SOURCES))}): .+)\)"
+    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|discovery|({'|'.join(map(str, SOURCES))}): .+)\)"
 )
 
 
 def test_names_do_not_clash_with_the_telemetry_of_nomad() -> None:
-    foreign = [name for name in TYPES if not re.match("nomad_(agent|cluster|exporter|node)_|(process|python)_", name)]
+    foreign = [
+        name for name in TYPES if not re.match("nomad_(agent|cluster|discovery|exporter|node)_|(process|python)_", name)
+    ]
 
     assert foreign == []
     assert NOMADS_OWN & TYPES.keys() == set()
@@ -71,8 +74,12 @@ def test_no_label_is_a_target_label() -> None:
 
 
 def test_labels_of_a_family_are_unique() -> None:
-    labels = {family.name: ("agent", "nomad_cluster", *family.labels) for family in FAMILIES if family not in CLUSTERS}
-    of_clusters = {family.name: family.labels for family in CLUSTERS}
+    labels = {
+        family.name: ("agent", "nomad_cluster", *family.labels)
+        for family in FAMILIES
+        if family not in CLUSTERS + DISCOVERY
+    }
+    of_clusters = {family.name: family.labels for family in CLUSTERS + DISCOVERY}
 
     assert [name for name, names in {**labels, **of_clusters}.items() if len(set(names)) < len(names)] == []
 

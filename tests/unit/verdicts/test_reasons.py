@@ -48,6 +48,7 @@ def test_few_reasons_are_inconclusive() -> None:
     inconclusive = {reason for reason, remedy in VERDICT_REASONS.items() if not remedy.conclusive}
 
     assert inconclusive == {
+        VerdictReason.NOT_DISCOVERED,
         VerdictReason.POLL_ERROR,
         VerdictReason.SEVERAL_AGENTS,
         VerdictReason.UNKNOWN,

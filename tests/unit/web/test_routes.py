@@ -46,7 +46,7 @@ def test_paths_are_those_of_the_contract() -> None:
     assert sorted(route.path for route in ROUTES) == sorted(
         [
             *("/", "/-/healthy", "/-/ready", "/-/reload", "/health", "/metrics", "/reasons", "/runbooks"),
-            *("/v1/agent/health", *verdicts),
+            *("/sd", "/v1/agent/health", *verdicts),
         ]
     )
 

@@ -1,0 +1,14 @@
+# A whole cluster from one address: nomad-exporter --config.file examples/discover.yml
+# docs/discovery.md explains the rules; fleet.yml, beside this file, lists agents by hand and has the other settings.
+
+discover:
+  - address: https://10.0.0.1:4646
+    cluster: production
+    # File with the ACL token; its policy needs agent:read and node:read, and should have nothing else.
+    token_file: secrets/nomad-token
+    ca_file: tls/nomad-agent-ca.pem
+    # Client certificate, required if the agents set verify_https_client.
+    cert_file: tls/global-cli-nomad.pem
+    key_file: tls/global-cli-nomad-key.pem
+    # The only networks in which agents are contacted; required for a token without TLS.
+    #allow: [10.0.0.0/16]

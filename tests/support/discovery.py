@@ -1,0 +1,109 @@
+"""Discovery of a simulated cluster in process, by the cluster's clock: no address is ever connected to."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from dataclasses import replace
+from ipaddress import ip_network
+from types import SimpleNamespace
+
+from nomad_exporter.clock import Instant
+from nomad_exporter.discovery.cluster import with_seeds
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.refresh import refresh
+from nomad_exporter.discovery.round import Round
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.metrics.render import render_agent
+from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import enabled_sources
+from nomad_exporter.nomad.tls import Certificates
+from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.polling.poller import Poller
+from nomad_exporter.polling.store import Store
+from nomad_sim.api.routes import NomadApi
+from tests.support.clusters import calm_cluster, client_setups, pass_time
+from tests.support.model_poller import ModelTransport
+from tests.support.pages import get, handle, poll_wanted, site_of
+
+INTERVAL = 30.0
+
+
+def seed(host="127.0.1.1", *, allow=(), filter="", servers_only=False, scheme="http", **settings):
+    """Return a seed, by default at the first server of a simulated cluster."""
+    agent = Agent(host, Address(scheme, host, 4646), **settings)
+    return Seed(agent, allow=tuple(map(ip_network, allow)), filter=filter, servers_only=servers_only)
+
+
+class Watcher:
+    """Discovers and polls a cluster. ``requests`` has host and path of each; ``tamper`` may replace a reply."""
+
+    def __init__(self, *seeds, cluster=None, listed=()):
+        self.cluster, self.listed, self.requests = cluster or calm_cluster(clients=2), listed, []
+        self.discovery = self.shown = with_seeds(None, seeds or (seed(),))
+        self.store, self.tamper = Store(listed, render_agent), lambda path, reply: reply
+
+    def now(self):
+        return Instant(self.cluster.world.now, self.cluster.world.now)
+
+    def wire(self, agent):
+        def send(path, seconds, body_limit):
+            self.requests.append((agent.address.host, path))
+            for name, each in self.cluster.world.agents.items():
+                if each.is_running and each.setup.url == str(agent.address):
+                    return self.tamper(
+                        path, ModelTransport(NomadApi(self.cluster), name).get(path, seconds, body_limit)
+                    )
+            return Failure(FailureReason.REFUSED, "connection refused")
+
+        return SimpleNamespace(get=send, certificates=Certificates(), closures=0, token=None)
+
+    def run(self, rounds=1):
+        """Pass an interval, poll, discover, and poll the new fleet; return this watcher."""
+        for _ in range(rounds):
+            pass_time(self.cluster, INTERVAL)
+            self.poll()
+            polled = [entry.snapshot for entry in self.store.entries()]
+            means = Round(
+                connect=lambda agent: nullcontext(self.wire(agent)),
+                clock=self.now,
+                timeout=4.0,
+                deadline=self.now() + INTERVAL,
+                polled=polled,
+                max_age=INTERVAL,
+            )
+            self.discovery = refresh(self.discovery, means)
+            self.shown = without_duplicates(self.discovery, self.listed, polled)
+            self.store.replace(whole_fleet(self.listed, [self.shown]))
+            self.poll()
+        return self
+
+    def poll(self):
+        poller = Poller(
+            store=self.store,
+            find_wire=self.wire,
+            tokens=Tokens(self.now),
+            clock=self.now,
+            seconds=4.0,
+            sources=enabled_sources(autopilot=False),
+            on_changes=lambda *_: None,
+        )
+        for entry in self.store.entries():
+            poll_wanted(poller, entry.snapshot.agent)
+
+    def join(self, name, host, **setup):
+        """Start a client; one of the same name is gone with its machine."""
+        (usual,) = client_setups(1, [each.setup for each in self.cluster.world.servers()])
+        self.cluster.add(replace(usual, **{"name": name, "id": f"new-{name}", "host": host, **setup}))
+
+    @property
+    def agents(self):
+        """The address of each monitored agent, by name."""
+        return {each.snapshot.agent.name: each.snapshot.agent.address.host_port for each in self.store.entries()}
+
+    @property
+    def names(self):
+        return " ".join(self.agents)
+
+    def get(self, target, **headers):
+        return handle(replace(site_of(self.store), discoveries=[self.shown]), get(target, **headers), self.now())

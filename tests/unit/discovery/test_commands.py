@@ -1,0 +1,151 @@
+"""The settings of discovery, and the exporter and ``check`` with them, on a simulated cluster in process."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+import pytest
+
+from nomad_exporter import cli
+from nomad_exporter.app import Exporter
+from nomad_exporter.cli_options import ERRORS
+from nomad_exporter.nomad.sources import Reply
+from tests.support.discovery import Watcher
+from tests.support.pages import NOW, get, handle
+from tests.support.schedules import recorded_log
+from tests.support.waiting import eventually, eventually_equal
+
+ADDRESS = "http://127.0.1.1:4646"
+FLAGS = ("--nomad.discover", f"--nomad.address={ADDRESS}")
+
+
+def main(*arguments):
+    return cli.command().main([*arguments], standalone_mode=False)
+
+
+@pytest.fixture
+def load(monkeypatch, tmp_path):
+    """Return a function from flags, or from the text of a file, to the configuration."""
+    monkeypatch.setattr("nomad_exporter.app.run", lambda config, *_: config)
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+
+    def load(*flags, file=""):
+        (tmp_path / "fleet.yml").write_text(file)
+        return main(*flags, *([f"--config.file={tmp_path / 'fleet.yml'}"] if file else []))
+
+    return load
+
+
+@pytest.fixture
+def watcher(monkeypatch):
+    """Return a watcher whose cluster answers all requests of all transports."""
+    watcher = Watcher().run()
+    monkeypatch.setattr(
+        "nomad_exporter.nomad.transport.Transport.get", lambda own, *rest: watcher.wire(own.agent).get(*rest)
+    )
+    return watcher
+
+
+@pytest.mark.parametrize(
+    ("flags", "file", "message"),
+    [
+        (
+            [*FLAGS, "--nomad.token-file=t"],
+            "",
+            "set --nomad.discover-allow to the network of your agents, such as 127.0.1.0/24",
+        ),
+        (["--nomad.discover-allow=10.0.0.0/8"], "", "--nomad.discover-allow requires --nomad.discover"),
+        ([*FLAGS, "--nomad.discover-allow=10.0.0.1/8"], "", "must be one network"),
+        ([*FLAGS, "--nomad.discover-filter=a", "--nomad.discover-servers-only"], "", "cannot be used with"),
+        (
+            [],
+            "discover: [{address: 'https://a:1', skip_verify: true, token: t}]",
+            "discover[0].address: has no verified TLS",
+        ),
+        ([], "discover: [{address: 'http://user:password@a:1'}]", "set allow to"),
+        ([], "discover: [{cluster: a}]", "must have an address"),
+        ([], "discover: []", "must list at least one"),
+        ([], "agents: [{address: 'http://a:1', allow: [10.0.0.0/8]}]", "unknown key"),
+    ],
+)
+def test_wrong_setting_is_named(load, flags, file, message):
+    with pytest.raises(ERRORS, match=re.escape(message)):
+        load(*flags, file=file)
+
+
+def test_flags_and_file_mean_the_same(load):
+    flags = load(
+        *FLAGS,
+        "--nomad.agent-name=me",
+        "--nomad.discover-allow=10.0.0.0/8",
+        "--nomad.discover-allow=::1",
+        "--nomad.cluster=a",
+    )
+    file = load(
+        file=f"defaults: {{cluster: a}}\nagents: []\n"
+        f"discover: [{{name: me, address: '{ADDRESS}', allow: [10.0.0.0/8, '::1']}}]"
+    )
+
+    assert (flags.seeds, flags.agents) == (file.seeds, file.agents)
+    assert [agent.name for agent in flags.agents] == ["me"]
+
+
+def test_listed_agents_differ_by_cluster_or_region(load):
+    places = ("cluster: lab", "region: east", "region: west")
+    config = load(file="agents:\n" + "".join(f"- {{name: s1, address: '{ADDRESS}', {place}}}\n" for place in places))
+
+    assert [agent.key for agent in config.agents] == [("lab", "s1"), ("default", "s1.east"), ("default", "s1.west")]
+
+
+def test_limit_of_requests_counts_the_discovered_agents(load, watcher):
+    config = load(*FLAGS, "--poll.max-requests-per-second=1")
+
+    assert config.for_fleet(tuple(watcher.discovery.agents)).poll.interval > 2 * config.poll.interval
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "text"),
+    [
+        (["ready"], 0, "OK c2 ready"),
+        (["quorum", "--agent=s2"], 0, "OK s2 quorum"),
+        (["quorum", "--nomad.agent-name=me"], 0, "OK me quorum"),
+        (["ready", "--agent=s9"], 3, "No agent is called s9 (known: s1"),
+        (["ready", "--nomad.discover-allow=127.0.1.0/30"], 0, "Refused in default (not_allowed): c1"),
+        (["quorum", "--nomad.discover-allow=10.0.0.0/8", "--json"], 3, '"reason": "not_discovered"'),
+        (["ready", "--cluster=lab"], 3, "--cluster must be one of default"),
+    ],
+)
+def test_check_discovers(watcher, capsys, arguments, code, text):
+    assert main("check", *FLAGS, "--timeout=20s", *arguments) == code
+    assert text in "".join(capsys.readouterr())
+
+
+def test_check_asks_for_the_cluster_of_a_shared_name(watcher, tmp_path, capsys):
+    (tmp_path / "f").write_text(
+        f"discover: [{{address: '{ADDRESS}', cluster: a}}, {{address: '{ADDRESS}', cluster: b}}]"
+    )
+    check = partial(main, "check", f"--config.file={tmp_path / 'f'}", "--timeout=20s", "--agent=s1")
+
+    assert (check(), check("--cluster=b")) == (3, 0)
+    assert "--agent s1 requires --cluster, one of a, b" in capsys.readouterr().err
+
+
+def test_exporter_follows_the_cluster_and_reads_its_file_only_at_a_reload(load, watcher):
+    flags = (*FLAGS, "--poll.discover-interval=20ms")
+    narrower = load(*flags, "--nomad.discover-allow=127.0.1.0/30")
+    exporter = Exporter(load(*flags), lambda: narrower)
+    watcher.tamper = lambda *_: Reply(403, b"Permission denied")
+    with recorded_log("nomad_exporter.discovery.discoverer") as records:
+        exporter.start()
+        try:
+            eventually(lambda: records)
+            watcher.tamper = lambda _, reply: reply
+            eventually_equal(lambda: handle(exporter.site, get("/sd"), NOW).body.count(b"targets"), 5)
+            exporter.reload()
+            assert [entry.snapshot.is_polled for entry in exporter.site.store.entries()] == [True] * 3
+        finally:
+            exporter.stop()
+
+    messages = [record.getMessage() for record in records]
+    assert messages == ["discovery failed", "discovery recovered", "agents found", "agents gone", "agents refused"]

@@ -1,0 +1,80 @@
+"""How long an agent is monitored, and under which name."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.discovery.inventory import Clients, Inventory
+from nomad_exporter.discovery.origin import Origin
+from nomad_exporter.discovery.roster import LOST_SECONDS, SUCCESSION_SECONDS, next_roster
+from nomad_exporter.nomad.models import Member
+from nomad_exporter.nomad.sources.node import NodeDetails
+from nomad_exporter.nomad.sources.nodes import Node
+from tests.support.discovery import seed
+
+ORIGIN = Origin(seed(), "global", seed().agent.address, -1)
+
+
+def node(name, number, status="ready", **fields):
+    usual = Node(f"id{number}", name, address=f"10.0.0.{number}", status=status, eligible=True, create_index=number)
+    return replace(usual, **fields)
+
+
+def server(name, number, status="alive"):
+    return Member(f"{name}.global", status, address=f"10.0.0.{number}:4647", expect="1")
+
+
+def after(*steps, has_leader=True):
+    """Return the last digit of each address, by name, after lists of agents; a number between them is a new time."""
+    roster, now = {}, 0.0
+    for step in steps:
+        if isinstance(step, float):
+            now = step
+            continue
+        nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Member))
+        clients = Clients(nodes, frozenset(each.id for each in nodes), details=dict.fromkeys(nodes, NodeDetails()))
+        roster = next_roster(roster, Inventory(servers, clients, has_leader), ORIGIN, (), now)
+    return {found.name: found.address and int(found.address.host[-1]) for found in roster.values()}
+
+
+C1, DOWN, TWIN = node("c", 1), node("c", 1, "down"), node("c", 2)
+S1, FAILED, LEFT = (server("s", 1, status) for status in ("alive", "failed", "left"))
+
+STORIES = {
+    "lost node is polled for its alert": ([[C1], LOST_SECONDS - 1, [DOWN]], {"c": 1}),
+    "lost node goes after that": ([[C1], LOST_SECONDS, [DOWN]], {}),
+    "node lost long before the start is never polled": ([LOST_SECONDS, [DOWN]], {}),
+    "drained node goes at once": ([[C1], [replace(DOWN, eligible=False)]], {}),
+    "disconnected node stays": ([[C1], LOST_SECONDS, [node("c", 1, "disconnected")]], {"c": 1}),
+    "successor has the name": ([[C1], [DOWN, TWIN]], {"c": 2}),
+    "successor that came early has the name": ([[C1], [C1, TWIN], [DOWN, TWIN]], {"c": 2}),
+    "successor at the same address is one agent": ([[C1], [C1, replace(TWIN, address=C1.address)]], {"c": 1}),
+    "new node has the address of a lost one": ([[C1], [DOWN, node("d", 2, address=C1.address)]], {"d": 1}),
+    "node cannot pass for another": ([[C1, node("a", 2, address=C1.address)]], {"c": 1, "a": None}),
+    "older namesake has the name": ([[TWIN, C1]], {"c": 1, "c-id2": 2}),
+    "name is not taken away by an older node": ([[TWIN], [TWIN, C1]], {"c": 2, "c-id1": 1}),
+    "twin hides no death": ([[C1], [C1, TWIN], SUCCESSION_SECONDS + 1, [DOWN, TWIN]], {"c": 1, "c-id2": 2}),
+    "twin keeps its name": ([[C1, TWIN], [TWIN], [TWIN], [TWIN]], {"c-id2": 2}),
+    "renamed node has its new name": ([[C1], [node("d", 1)]], {"d": 1}),
+    "one answer without an agent changes nothing": ([[S1, TWIN], [], [S1, TWIN], []], {"s": 1, "c": 2}),
+    "two answers do": ([[S1, TWIN], [], []], {}),
+    "server takes its name from a client": ([[node("s", 2)], [S1, node("s", 2)]], {"s": 1, "s-id2": 2}),
+    "server that is also a client is one agent": ([[S1, node("s", 1)]], {"s": 1}),
+    "false server displaces no server": ([[server("a", 1), S1]], {"a": 1, "s": 1}),
+    "failed server stays": ([[FAILED], 2 * LOST_SECONDS, [FAILED]], {"s": 1}),
+    "server that leaves goes at once": ([[S1], [LEFT]], {}),
+    "removed server is polled for its alert": ([[FAILED], [LEFT], LOST_SECONDS - 1, [LEFT]], {"s": 1}),
+    "removed server goes after that": ([[FAILED], [LEFT], LOST_SECONDS, [LEFT]], {}),
+    "replaced server goes at once": ([[S1], [FAILED, server("t", 2)], [LEFT, server("t", 2)]], {"t": 2}),
+}
+
+
+@pytest.mark.parametrize(("steps", "expected"), STORIES.values(), ids=STORIES)
+def test_roster(steps, expected):
+    assert after(*steps) == expected
+
+
+def test_nobody_goes_without_a_leader():
+    assert after([S1, TWIN], [LEFT], LOST_SECONDS, [], [], has_leader=False) == {"s": 1, "c": 2}
