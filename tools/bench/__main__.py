@@ -22,6 +22,7 @@ from tests.support.exporter import running
 from tests.support.waiting import eventually
 from tools.bench import fleet, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
+from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
@@ -67,7 +68,7 @@ def measure_agents(repeats: int, other: Path | None) -> Table:
 
 
 def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path) -> Table:
-    """Measure fleets of clients, one of which half hangs and one is polled less often, and requests alone."""
+    """Measure fleets of clients, as they are listed, hang, are polled less often or discovered, and requests alone."""
     ca, certificate = _certificates(folder)
     with fleet.running(CLIENT) as port, fleet.running(CLIENT, certificate) as tls_port:
         config = partial(fleet.write_config, folder, port)
@@ -76,6 +77,10 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
         fleets[f"{max(sizes):,}, health every 15s"] = partial(
             measure_fleet, config(max(sizes)), seconds, "--poll.client-health-interval", "15s"
         )
+        for name, churn in {"discovered": 0, "discovered, 4 replaced each second": 20}.items():
+            fleets[f"{max(sizes):,}, {name}"] = partial(
+                measure_discovered, SERVER, port, max(sizes), churn, folder, seconds
+            )
         over_tls = fleet.write_config(folder, tls_port, TLS_CLIENTS, ca=ca)
         fleets[f"{TLS_CLIENTS:,}, over TLS"] = partial(measure_fleet, over_tls, seconds)
         return repeat({**fleets, "requests alone": partial(measure_requests, port)}, repeats)
