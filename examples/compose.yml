@@ -4,14 +4,14 @@
 #
 # Grafana is on port 3000, Prometheus on 9090, Alertmanager on 9093 and the exporter on 9441, all on this machine only.
 # The exporter monitors a simulated cluster, which has a page to break it on port 14640. For your own cluster, replace
-# the command by the one in the comment, and list your agents in examples/fleet.yml.
+# the command by the one in the comment, and name one agent in examples/discover.yml.
 
 services:
   exporter:
     image: nomad-exporter
     build: ..
     command: [demo, --host=0.0.0.0]
-    # command: [--config.file=/checkout/examples/fleet.yml]
+    # command: [--config.file=/checkout/examples/discover.yml]
     volumes: &checkout ["..:/checkout:ro"]
     # The other containers share the network of this one, so all find each other on localhost, as without containers.
     ports:

@@ -1,4 +1,4 @@
-# A pair of exporters, each of which monitors all servers and so knows whether one can be stopped.
+# A pair of exporters, each of which discovers all servers and so knows whether one can be stopped.
 # With ACLs, store a token with policy.hcl first: nomad var put nomad/jobs/nomad-exporter-servers token=…
 
 variable "image" {
@@ -48,11 +48,11 @@ job "nomad-exporter-servers" {
         change_mode   = "signal"
         change_signal = "SIGHUP"
         data          = <<-YAML
-          defaults: {role: server, token_file: ../secrets/token}
-          agents:
-            - {name: server-1, address: "http://10.0.0.1:4646"}
-            - {name: server-2, address: "http://10.0.0.2:4646"}
-            - {name: server-3, address: "http://10.0.0.3:4646"}
+          discover:
+            - address: http://10.0.0.1:4646 # Any server.
+              allow: [10.0.0.0/24] # The network of the servers: no other receives the token.
+              token_file: ../secrets/token
+              servers_only: true
         YAML
       }
 

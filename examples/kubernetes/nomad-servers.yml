@@ -1,5 +1,5 @@
 # Three Nomad servers in Kubernetes 1.29 or later, each with an exporter beside it that answers the probes of its Pod.
-# One more exporter, nomad-quorum, polls all three; each server asks it before a stop.
+# Each exporter discovers and polls the other servers, too, and so knows whether its own may stop.
 #
 #   kubectl apply --filename nomad-servers.yml
 #
@@ -142,13 +142,16 @@ spec:
           image: nomad-exporter:0.1.0
           restartPolicy: Always
           args:
-            # The agent beside it and no other: what happens to another server changes no probe of this Pod.
+            # Probes are about the agent beside it: what happens to another server changes no probe of this Pod.
             - --nomad.address=https://127.0.0.1:4646 # TLS
             - --nomad.server-name=server.global.nomad # TLS
             - --nomad.ca-file=/tls/ca.pem # TLS
             - --nomad.cert-file=/tls/cert.pem # TLS
             - --nomad.key-file=/tls/key.pem # TLS
             - --nomad.agent-name=$(POD_NAME)
+            # The other servers are the evidence for the quorum.
+            - --nomad.discover
+            - --nomad.discover-servers-only
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           ports:
@@ -197,14 +200,13 @@ spec:
               exec:
                 # Wait until the cluster can do without this server, for 60 s at most, also if nobody answers. This
                 # delays a stop; it does not forbid one, and it is no lock: two servers that ask at the same time may
-                # both go. Not the exporter in this Pod: it polls no other server, and gossip reports a server that
-                # hangs as alive for 37 to 47 s.
+                # both go.
                 command:
                   - sh
                   - -c
                   - |
                     timeout 60 sh -c '
-                      url="http://nomad-quorum:9441/health/quorum?agent=$POD_NAME"
+                      url="http://127.0.0.1:9441/health/quorum?agent=$POD_NAME"
                       until timeout 2 wget -q -O /dev/null "$url"; do sleep 2; done
                     ' || true
           resources:
@@ -223,65 +225,3 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 10Gi}}
----
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: nomad-quorum, labels: {app: nomad-quorum}}
-data:
-  nomad-exporter.yml: |
-    defaults:
-      role: server
-      server_name: server.global.nomad # TLS
-      ca_file: /tls/ca.pem # TLS
-      cert_file: /tls/cert.pem # TLS
-      key_file: /tls/key.pem # TLS
-    # Every server, by the name of its Pod: preStop asks for that name.
-    agents:
-      - {name: nomad-server-0, address: "https://nomad-server-0:4646"}
-      - {name: nomad-server-1, address: "https://nomad-server-1:4646"}
-      - {name: nomad-server-2, address: "https://nomad-server-2:4646"}
----
-apiVersion: v1
-kind: Service
-metadata: {name: nomad-quorum, labels: {app: nomad-quorum}}
-spec:
-  selector: {app: nomad-quorum}
-  ports:
-    - {name: exporter, port: 9441}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: nomad-quorum, labels: {app: nomad-quorum}}
-spec:
-  # No PodDisruptionBudget: with one replica, it would block the drain of a node.
-  replicas: 1
-  selector: {matchLabels: {app: nomad-quorum}}
-  template:
-    # Not app: nomad-server, by which the servers' budget and Services select.
-    metadata: {labels: {app: nomad-quorum}}
-    spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
-      containers:
-        - name: nomad-exporter
-          image: nomad-exporter:0.1.0
-          args: [--config.file=/config/nomad-exporter.yml, --config.auto-reload]
-          ports:
-            - {name: exporter, containerPort: 9441}
-          # About the exporter alone: it must answer when Nomad does not.
-          livenessProbe:
-            httpGet: {path: /-/healthy, port: exporter}
-            timeoutSeconds: 5
-          readinessProbe:
-            httpGet: {path: /-/ready, port: exporter}
-            timeoutSeconds: 5
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
-          volumeMounts:
-            - {name: config, mountPath: /config, readOnly: true}
-            - {name: tls, mountPath: /tls, readOnly: true} # TLS
-      volumes:
-        - {name: config, configMap: {name: nomad-quorum}}
-        - {name: tls, secret: {secretName: nomad-exporter-tls}} # TLS

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.demo import Demo, running_demo
-from tests.support.exporter import Exporter, run, running
+from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, manifests, validate
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
@@ -52,11 +52,6 @@ def pod(found: list[Manifest]) -> Manifest:
     return spec
 
 
-def fleet_file(found: list[Manifest]) -> str:
-    """Return the configuration of the exporter that polls all servers."""
-    return str(one(found, "ConfigMap", "nomad-quorum")["data"]["nomad-exporter.yml"])
-
-
 def nomad(found: list[Manifest]) -> Manifest:
     [container] = pod(found)["containers"]
     return dict(container)
@@ -79,32 +74,20 @@ def test_manifests_are_valid(found: list[Manifest], kubernetes: str) -> None:
         validate(manifest, kubernetes)
 
 
-def test_pod_monitor_of_the_documents_finds_the_exporter_of_all_servers() -> None:
+def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
     [text] = re.findall(r"```yaml\n(apiVersion.*?)```", (ROOT / "docs/kubernetes.md").read_text(), re.DOTALL)
     [monitor] = manifests(text)
     validate(monitor, "1.29")
 
-    template = one(TLS, "Deployment", "nomad-quorum")["spec"]["template"]
+    template = one(TLS, "StatefulSet")["spec"]["template"]
     assert monitor["spec"]["selector"]["matchLabels"] == template["metadata"]["labels"]
-    assert monitor["spec"]["podMetricsEndpoints"] == [{"port": template["spec"]["containers"][0]["ports"][0]["name"]}]
-
-
-def test_budget_of_the_servers_counts_no_other_pod() -> None:
-    labels = one(TLS, "Deployment", "nomad-quorum")["spec"]["template"]["metadata"]["labels"]
-
-    assert one(TLS, "PodDisruptionBudget")["spec"]["selector"]["matchLabels"].items().isdisjoint(labels.items())
+    assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"]}]
 
 
 def test_example_without_tls_names_no_certificate() -> None:
     assert "tls" in json.dumps(TLS)
     assert "tls" not in json.dumps(PLAIN)
     assert "https" not in json.dumps(PLAIN)
-
-
-def test_fleet_file_without_tls_is_valid(tmp_path: Path) -> None:
-    (tmp_path / "fleet.yml").write_text(fleet_file(PLAIN))
-
-    assert run("--config.file", str(tmp_path / "fleet.yml"), "--config.check").returncode == 0
 
 
 def test_liveness_survives_a_crash_loop_of_the_exporter() -> None:
@@ -161,7 +144,7 @@ def certificates(demo: Demo) -> dict[str, str]:
 def running_sidecar(demo: Demo, name: str, found: list[Manifest]) -> Iterator[Exporter]:
     """Run the exporter with the arguments of the manifest, beside one server of the demo."""
     address = demo.agents()[f"{name}.global"][-1]
-    replaced = {"$(POD_NAME)": name, "https://127.0.0.1:4646": address, **certificates(demo)}
+    replaced = {"$(POD_NAME)": PODS[SERVERS.index(name)], "https://127.0.0.1:4646": address, **certificates(demo)}
     arguments = [replace_all(argument, replaced) for argument in sidecar(found)["args"]]
     with running(*arguments, *QUICKLY, env={"NOMAD_ADDR": address}) as exporter:
         yield exporter
@@ -233,7 +216,7 @@ def start_pre_stop(port: int, folder: Path, limit: int) -> subprocess.Popen[byte
         (folder / program).symlink_to(busybox)
     *_, script = nomad(TLS)["lifecycle"]["preStop"]["exec"]["command"]
     replaced = {
-        "nomad-quorum:9441": f"127.0.0.1:{port}",
+        "127.0.0.1:9441": f"127.0.0.1:{port}",
         "timeout 60": f"timeout {limit}",
         "sleep 2": "sleep 0.1",
     }
@@ -260,17 +243,6 @@ def test_stop_goes_on_without_the_exporter(tmp_path: Path) -> None:
         assert start_pre_stop(refusing.getsockname()[1], tmp_path, limit=1).wait(PATIENCE) == 0
 
 
-@contextlib.contextmanager
-def running_exporter_of_all_servers(demo: Demo, folder: Path) -> Iterator[Exporter]:
-    """Run the exporter that the hook asks, with the fleet file of the manifest."""
-    addresses = {
-        f"https://{pod}:4646": demo.agents()[f"{name}.global"][-1] for pod, name in zip(PODS, SERVERS, strict=True)
-    }
-    (folder / "fleet.yml").write_text(replace_all(fleet_file(TLS), {**addresses, **certificates(demo)}))
-    with running("--config.file", str(folder / "fleet.yml"), *QUICKLY) as exporter:
-        yield exporter
-
-
 def refusals(exporter: Exporter) -> int:
     """Return how many times the exporter has answered that a server must not be stopped."""
     page = exporter.get("/metrics").text
@@ -281,11 +253,11 @@ def refusals(exporter: Exporter) -> int:
 def test_stop_waits_while_another_server_hangs(tmp_path: Path) -> None:
     with (
         running_demo("--clients=0", "--verify-https-client") as demo,
-        running_exporter_of_all_servers(demo, tmp_path) as exporter,
+        running_sidecar(demo, "s1", TLS) as exporter,
     ):
         eventually(lambda: exporter.get("/health/quorum").ok)
         demo.do("s2.global", "pause")
-        eventually(lambda: not exporter.get(f"/health?agent={PODS[1]}").ok)
+        eventually(lambda: not exporter.get("/health?agent=s2").ok)
         before = refusals(exporter)
 
         with start_pre_stop(int(exporter.url.rpartition(":")[2]), tmp_path, limit=60) as hook:
