@@ -63,11 +63,11 @@ job "nomad-exporter-servers" {
         change_mode   = "signal"
         change_signal = "SIGHUP"
         data          = <<-YAML
+          defaults: {token_file: ../secrets/token}
+          # Any server, and another in case the first is down at the start. Only the allowed network receives the token.
           discover:
-            - address: http://10.0.0.1:4646 # Any server.
-              allow: [10.0.0.0/24] # The network of the servers: no other receives the token.
-              token_file: ../secrets/token
-              servers_only: true
+            - {address: "http://10.0.0.1:4646", allow: [10.0.0.0/24], servers_only: true}
+            - {address: "http://10.0.0.2:4646", allow: [10.0.0.0/24], servers_only: true}
         YAML
       }
 

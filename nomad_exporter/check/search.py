@@ -8,7 +8,7 @@ from contextlib import closing
 
 from nomad_exporter.clock import now
 from nomad_exporter.discovery.cluster import by_cluster, with_seeds
-from nomad_exporter.discovery.fleet import describe_refusals, find_gap, whole_fleet, without_duplicates
+from nomad_exporter.discovery.fleet import describe, find_gap, whole_fleet, without_duplicates
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import Round
 from nomad_exporter.discovery.trust import Seed
@@ -62,5 +62,5 @@ class Search:
 
     @property
     def warnings(self) -> list[str]:
-        """Whom discovery has refused."""
-        return [line for each in self._discoveries for line in describe_refusals(each)]
+        """What is missing although discovery has succeeded."""
+        return [line for each in self._discoveries if not each.failure for line in describe(each)]

@@ -155,6 +155,15 @@ def build_seeds(listed: tuple[AgentEntries, ...], settings: Settings, host_name:
             seeds.append(build_seed(_with_entries(base, DISCOVER, entries), _build_agent(entries, base, host_name)))
         except ConfigError as error:
             _fail(entries, error)
+    first: dict[tuple[str, str], Seed] = {}
+    without_region = {seed.agent.cluster for seed in seeds if not seed.agent.region}
+    for seed, entries in zip(seeds, listed, strict=True):
+        cluster = seed.agent.cluster
+        other = first.setdefault((cluster, "" if cluster in without_region else seed.agent.region), seed)
+        # The settings of one seed apply to the agents that its alternative reports.
+        if seed.agent.credentials != other.agent.credentials or replace(seed, agent=other.agent) != other:
+            problem = f"must have the token, allow, filter and servers_only of {other.agent.address}"
+            entries["address"].fail(f"{problem}, unless the two set different clusters or regions")
     return tuple(seeds)
 
 

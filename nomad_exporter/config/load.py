@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import gc
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
@@ -30,6 +30,7 @@ from nomad_exporter.config.settings import (
     Setting,
     Settings,
 )
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.verdicts.verdict import format_list
 
@@ -91,17 +92,7 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         texts = {field: raw.environment.get(setting.nomad[0]) for field, setting in SETTINGS.items() if setting.secret}
         secrets = {field: _parse_secret(field, text) if text else None for field, text in texts.items()}
         settings = Settings(**{**raw.values, **secrets, **from_file})
-        if file.agents or file.seeds:
-            agents = config_file.build_agents(file.agents or (), settings, host_name)
-            seeds = config_file.build_seeds(file.seeds or (), settings, host_name)
-            about_seeds = file_warnings(file.seeds or (), [seed.agent for seed in seeds])
-            about_agents = (*_ignored_settings(raw), *file_warnings(file.agents or (), agents), *about_seeds)
-        elif settings.discover:
-            agent, _ = _build_default_agent(raw, settings, host_name, lambda agent: agent.name)
-            agents, seeds = (agent,) if settings.agent_name else (), (build_seed(settings, agent),)
-            about_agents = (*default_agent_warnings(settings, raw.origins),)
-        else:
-            (agents, about_agents), seeds = _default_agent(raw, settings, host_name, get_node_name), ()
+        agents, seeds, about_agents = _build_fleet(raw, file, settings, host_name, get_node_name)
         exposures = exposure_warnings((*agents, *(seed.agent for seed in seeds if seed.agent not in agents)))
         warnings = (*variable_warnings(raw.environment), *about_agents, *exposures)
         own = agents[0].name if agents and seeds and not file.seeds else ""
@@ -152,6 +143,25 @@ def _parse_secret(field: str, text: str) -> Any:
         return SETTINGS[field].parse(text)
     except ValueError as error:
         raise ConfigError(field, str(error)) from None
+
+
+def _build_fleet(
+    raw: RawSettings, file: File, settings: Settings, host_name: str, get_node_name: GetNodeName
+) -> tuple[tuple[Agent, ...], tuple[Seed, ...], Iterable[str]]:
+    """Return the listed agents, the seeds, and warnings about them."""
+    if file.seeds and settings.allow:  # Ignored like the other flags, it would seem to protect the token.
+        raise ConfigError("allow", "does not apply to the configuration file; set allow in its entries of discover")
+    if file.agents or file.seeds:
+        agents = config_file.build_agents(file.agents or (), settings, host_name)
+        seeds = config_file.build_seeds(file.seeds or (), settings, host_name)
+        about_seeds = file_warnings(file.seeds or (), [seed.agent for seed in seeds])
+        return agents, seeds, (*_ignored_settings(raw), *file_warnings(file.agents or (), agents), *about_seeds)
+    if settings.discover:
+        agent, _ = _build_default_agent(raw, settings, host_name, lambda agent: agent.name)
+        agents = (agent,) if settings.agent_name else ()
+        return agents, (build_seed(settings, agent),), default_agent_warnings(settings, raw.origins)
+    agents, warnings = _default_agent(raw, settings, host_name, get_node_name)
+    return agents, (), warnings
 
 
 def _default_agent(

@@ -29,15 +29,18 @@ class Region:
     """The selected agents of the roster, each with its settings, or with why it is refused."""
 
     @property
+    def servers(self) -> list[Found]:
+        return [*takewhile(lambda found: found.role is Role.SERVER, self.roster.values())]
+
+    @property
     def may_lack_clients(self) -> bool:
         """Whether no client is known, but only from a server without a leader: after a restart, it has no nodes."""
-        return not self.inventory.has_leader and all(found.role is Role.SERVER for found in self.roster.values())
+        return not self.inventory.has_leader and len(self.servers) == len(self.roster)
 
     @property
     def is_refused(self) -> bool:
         """Whether every server is refused; one that is listed by hand is not."""
-        servers = takewhile(lambda found: found.role is Role.SERVER, self.roster.values())
-        return all(isinstance(self.admitted.get(found), Refusal) for found in servers)
+        return all(isinstance(self.admitted.get(found), Refusal) for found in self.servers)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +51,8 @@ class Discovery:
     origins: Mapping[Address, Origin] = field(default_factory=dict)
     """The seeds that have ever answered, in the order of the configuration."""
     regions: Mapping[str, Region] = field(default_factory=dict)
+    failed_seeds: Mapping[Address, Failure] = field(default_factory=dict)
+    """The seeds that did not answer in the newest round."""
 
     @property
     def cluster(self) -> str:
@@ -70,6 +75,11 @@ class Discovery:
     def failure(self) -> Failure | None:
         """The first failure of the newest attempt."""
         return next(filter(None, (region.inventory.failure for region in self.regions.values())), None)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the newest round would have found a new agent."""
+        return all(region.inventory.is_current for region in self.regions.values())
 
     def origin(self, region: str) -> Origin | None:
         """Return the first seed of a region: its settings are those of the region's agents."""
@@ -109,7 +119,9 @@ def with_admissions(discovery: Discovery, before: Discovery) -> Discovery:
     regions, has_several = {**discovery.regions}, len(discovery.regions) > 1
     for name, region in regions.items():
         if origin := discovery.origin(name):
-            is_same = origin == before.origin(name) and has_several == (len(before.regions) > 1)
+            is_same = (
+                (old := before.origin(name)) and origin.rules == old.rules and has_several == (len(before.regions) > 1)
+            )
             known = before.regions[name].admitted if is_same else {}
             selected = (found for found in region.roster.values() if found.is_selected)
             admitted = {found: known.get(found) or _admit(origin, found, has_several) for found in selected}

@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from nomad_exporter.discovery.cluster import Discovery, Region
-from nomad_exporter.discovery.trust import REFUSALS
+from nomad_exporter.discovery.roster import Found
+from nomad_exporter.discovery.trust import REFUSALS, Refusal
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.sources import SELF
@@ -21,31 +22,40 @@ def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: It
     An agent is recognised by its name, by its address, or by the IDs that it reported when it was ``polled``.
     """
     own = [agent for agent in listed if agent.cluster == discovery.cluster]
-    names, addresses, ids = {agent.name for agent in own}, {agent.address for agent in own}, set()
-    for snapshot in polled:
-        agent = snapshot.agent
-        if agent.cluster == discovery.cluster and (answer := snapshot[SELF].answer):
-            if agent.name in names:
-                ids |= {answer.node_id, answer.name}
-            elif agent.member == answer.name:
-                ids.add(answer.node_id)
+    names, addresses = {agent.name for agent in own}, {agent.address for agent in own}
+    answers = [
+        (each.agent, answer)
+        for each in polled
+        if each.agent.cluster == discovery.cluster and (answer := each[SELF].answer)
+        if each.agent.name in names or each.agent.member == answer.name
+    ]
+    ids = {answer.node_id for _, answer in answers} | {answer.name for agent, answer in answers if agent.name in names}
+    answered = {answer.name for _, answer in answers}
 
-    def others(region: Region) -> Region:
-        admitted = {
-            found: outcome
-            for found, outcome in region.admitted.items()
-            for name in [outcome.name if isinstance(outcome, Agent) else found.name]
-            if not (name in names or found.id in ids or (addresses and found.address in addresses))
-        }
-        return replace(region, admitted=admitted)
+    def others(region: Region) -> Iterator[tuple[Found, Agent | Refusal]]:
+        unknown = {each.name: each.address.host for each in region.servers if each.address and each.id not in answered}
+        for found, outcome in region.admitted.items():
+            agent = outcome if isinstance(outcome, Agent) else None
+            # A node with the name of a server and another host is probably this server, whose first answer will tell.
+            may_be_server = agent and unknown.get(found.own_name) not in (None, agent.address.host)
+            if not (may_be_server or (agent or found).name in names or found.id in ids or found.address in addresses):
+                yield found, outcome
 
-    return replace(discovery, regions={name: others(region) for name, region in discovery.regions.items()})
+    regions = {name: replace(region, admitted=dict(others(region))) for name, region in discovery.regions.items()}
+    return replace(discovery, regions=regions)
 
 
-def whole_fleet(listed: Iterable[Agent], discoveries: Iterable[Discovery]) -> tuple[Agent, ...]:
+def whole_fleet(listed: Iterable[Agent], discoveries: Collection[Discovery]) -> tuple[Agent, ...]:
     """Return the listed agents, then the discovered ones."""
     found = {agent.key: agent for discovery in discoveries for agent in discovery.agents}
-    return *listed, *found.values()
+    # Of a seed that is monitored, too, discovery has found the name in the certificate.
+    seeds = {
+        seed.agent: origin.seed.agent
+        for discovery in discoveries
+        for seed in discovery.seeds
+        if (origin := discovery.origins.get(seed.agent.address))
+    }
+    return *(replace(agent, tls=seeds[agent].tls) if agent in seeds else agent for agent in listed), *found.values()
 
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
@@ -64,7 +74,7 @@ def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> I
             message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
             yield gap(message, failure_remedy(failure) if failure else "")
         elif not names and region.is_refused:
-            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(describe_refusals(discovery)))
+            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
     for found, refusal in discovery.refused if names else ():
         if found.name in names:
             yield gap(f"The agent {found.name} of {discovery.cluster} is refused.", REFUSALS[refusal])
@@ -74,10 +84,15 @@ def describe(discovery: Discovery) -> Iterator[str]:
     """Yield what people must know of a discovery: that it fails, and whom it refuses."""
     if failure := discovery.failure:
         yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
-    yield from describe_refusals(discovery)
+    else:
+        # It may be the only one of another region.
+        for address, failed in discovery.failed_seeds.items():
+            if address not in discovery.origins:
+                yield f"A seed of {discovery.cluster} has never answered{in_brackets(failed)}."
+    yield from _describe_refusals(discovery)
 
 
-def describe_refusals(discovery: Discovery) -> Iterator[str]:
+def _describe_refusals(discovery: Discovery) -> Iterator[str]:
     """Yield a line for each reason of a refusal, with the first agents."""
     refused = discovery.refused
     for refusal, text in REFUSALS.items():

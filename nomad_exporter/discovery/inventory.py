@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from nomad_exporter.discovery.origin import Origin
@@ -39,7 +39,7 @@ class Clients:
     unusual: frozenset[str] = frozenset()
     """The IDs of the nodes that may have another port or scheme than the origin."""
     details: Mapping[Node, NodeDetails] = field(default_factory=dict)
-    version: tuple[int, Origin] | None = None
+    version: tuple[int, Hashable] | None = None
     """The index of the list, and how it was requested. While it is the same, so is all of the above."""
 
     def address(self, node: Node, origin: Origin) -> Address | None:
@@ -90,7 +90,7 @@ def _read_clients(
     index = known.index if known else head.index
     if head.has_leader and (index or 0) > (head.index or 0):
         raise Unanswered(_BEHIND)
-    version = None if index is None else (index, origin)
+    version = None if index is None else (index, origin.rules)
     # Without a leader, a server that has restarted knows only the nodes of its last snapshot.
     is_older = before and before.version and not head.has_leader and (index or 0) < before.version[0]
     if before and (is_older or (version and version == before.version)):

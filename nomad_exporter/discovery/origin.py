@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from itertools import product
 from typing import NamedTuple
@@ -10,7 +11,7 @@ from nomad_exporter.discovery.round import Round, Unanswered
 from nomad_exporter.discovery.trust import Seed, admit, certificate_name
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import AgentSelf, Member, Role
+from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 
 DEFAULT_PORT_OFFSET = 4646 - 4647
@@ -31,7 +32,12 @@ class Origin(NamedTuple):
     port_offset: int
     """The HTTP port of a server minus its RPC port."""
     peers: frozenset[str] = frozenset()
-    """The IDs in its Raft configuration, if it is a server."""
+    """The ``marks`` of the servers that it knows."""
+
+    @property
+    def rules(self) -> Hashable:
+        """What selects and admits agents; it is the same whichever agent answers behind a load balancer."""
+        return self.seed, self.advertised.scheme, self.advertised.port, self.advertised.is_local
 
     def server_address(self, member: Member) -> Address | None:
         """Return the address of a server's HTTP API."""
@@ -53,7 +59,8 @@ def find_origin(seed: Seed, known: Origin | None, means: Round) -> Origin:
         raise _unusable(f"the agent is not in the region {agent.region}", "Correct its region or its address.")
     rpc = advertised_address("http", answer.rpc_address)
     offset = advertised.port - rpc.port if rpc else DEFAULT_PORT_OFFSET
-    peers = frozenset(server.id for server in answer.configuration or ())
+    # Not the gossip of a server: after its start, it has only itself there.
+    peers = marks(answer.configuration or () if answer.member else _ask_servers(agent, answer.region, means))
     origin = Origin(replace(seed, agent=agent), answer.region, advertised, offset, peers)
     if answer.member and origin.server_address(answer.member) == agent.address:
         return origin
@@ -75,11 +82,19 @@ def _ask_self(agent: Agent, means: Round) -> tuple[Agent, AgentSelf]:
     raise Unanswered(failures[0])
 
 
+def _ask_servers(agent: Agent, region: str, means: Round) -> list[Member]:
+    with means.connect(agent) as wire:
+        return [member for member in means.ask(wire, MEMBERS).members if member.region == region]
+
+
+def marks(servers: Iterable[Member | RaftServer]) -> frozenset[str]:
+    """Return the IDs and the RPC addresses of servers; two lists of one cluster share some."""
+    return frozenset(mark for server in servers for mark in (server.id, server.address) if mark)
+
+
 def _confirm_port(origin: Origin, own: AgentSelf, means: Round) -> Origin:
     """Return the origin with a port offset at which a server answers: with a wrong one, all would seem dead."""
-    with means.connect(origin.seed.agent) as wire:
-        members = means.ask(wire, MEMBERS).members
-    alive = [each for each in members if each.region == origin.region and each.status == "alive"]
+    alive = [each for each in _ask_servers(origin.seed.agent, origin.region, means) if each.status == "alive"]
     alive.sort(key=lambda member: member.name != own.name)
     failures = []
     for member, offset in product(alive[:MAX_SERVERS], dict.fromkeys((origin.port_offset, DEFAULT_PORT_OFFSET))):

@@ -8,12 +8,11 @@ from functools import partial
 
 from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions
 from nomad_exporter.discovery.inventory import Inventory, read_inventory
-from nomad_exporter.discovery.origin import MAX_SERVERS, Origin, find_origin
+from nomad_exporter.discovery.origin import MAX_SERVERS, Origin, find_origin, marks
 from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.round import Round, Unanswered
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import NODES, SELF
 from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.verdicts.view import is_unresponsive
@@ -45,7 +44,7 @@ def refresh(before: Discovery, means: Round) -> Discovery:
             regions[name] = _next_region(region, _best_inventory(region, own, failures, means), own[0], means)
         except Unanswered as error:
             regions[name] = replace(region, inventory=replace(region.inventory, failure=error.failure))
-    return with_admissions(Discovery(before.seeds, origins, regions), before)
+    return with_admissions(Discovery(before.seeds, origins, regions, failures), before)
 
 
 def _at(address: Address, failure: Failure) -> Failure:
@@ -59,21 +58,27 @@ def _best_inventory(
     peers = [origin.peers for origin in origins if origin.peers and origin.seed.agent.address not in failed]
     if any(peers[0].isdisjoint(other) for other in peers):
         raise Unanswered(_SEVERAL_CLUSTERS)
-    best, failures = None, []
-    for agent in _candidates(before, origins):
+    best, failures, candidates = None, [], _candidates(before, origins)
+    for agent in candidates:
         if agent.address in failed:
             failures.append(failed[agent.address])
             continue
+        ask = means.ask if agent is candidates[-1] else means.part(0.5).ask
         try:
             with means.connect(agent) as wire:
                 clients = (best or before.inventory).clients
-                read = read_inventory(partial(means.ask, wire), origins[0], clients, _polled_nodes(before, means))
+                read = read_inventory(partial(ask, wire), origins[0], clients, _polled_nodes(before, means))
         except Unanswered as error:
             failures.append(_at(agent.address, error.failure))
             continue
-        if read.is_current:
+        # Only the first seed can say that the cluster is a new one: another cluster must not answer for a dead one.
+        ours = marks(before.inventory.servers) | origins[0].peers
+        if agent is not candidates[0] and ours and ours.isdisjoint(marks(read.servers)):
+            failures.append(_SEVERAL_CLUSTERS)
+        elif read.is_current:
             return read
-        best = best or read
+        else:
+            best = best or read
     if best is None:
         raise Unanswered(failures[0] if failures else next(iter(failed.values())))
     return best
@@ -82,9 +87,9 @@ def _best_inventory(
 def _candidates(region: Region, origins: Sequence[Origin]) -> list[Agent]:
     """Return whom to ask: the seeds, then the servers that were admitted before, the living ones first."""
     seeds = {origin.seed.agent.address: origin.seed.agent for origin in origins}
-    found = sorted((each for each in region.admitted if each.role is Role.SERVER), key=lambda each: not each.is_alive)
+    found = sorted(region.servers, key=lambda each: not each.is_alive)
     servers = [
-        agent for each in found if isinstance(agent := region.admitted[each], Agent) and agent.address not in seeds
+        agent for each in found if isinstance(agent := region.admitted.get(each), Agent) and agent.address not in seeds
     ]
     return [*seeds.values(), *servers[:MAX_SERVERS]]
 

@@ -41,7 +41,7 @@ class Refusal(StrEnum):
 REFUSALS: Mapping[Refusal, str] = {
     Refusal.NO_ADDRESS: "No usable address of its own is known; check advertise.http in its configuration.",
     Refusal.NO_TLS: "It has no TLS, unlike the agent that was asked; enable tls.http in its configuration.",
-    Refusal.NOT_ALLOWED: "It has no IP address in an allowed network; if it is yours, extend --nomad.discover-allow.",
+    Refusal.NOT_ALLOWED: "If it is yours, add its IP address to --nomad.discover-allow, or to allow in the file.",
     Refusal.LOCAL_ADDRESS: "It advertises a loopback, link-local or multicast address; check its advertise.http.",
 }
 """The meaning and the remedy of each refusal."""

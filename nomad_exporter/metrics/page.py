@@ -58,7 +58,11 @@ def render_page(
 
 def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[Rendered]], format: Format) -> bytes:
     """Render the series about discovery; ``entries`` are those of the whole fleet."""
-    samples = {family.name: b"".join([render_family(family, each, "") for each in discoveries]) for family in DISCOVERY}
+    samples = {
+        family.name: b"".join([render_family(family, each, "") for each in discoveries])
+        for family in DISCOVERY
+        if discoveries
+    }
     samples[OMITTED_TARGETS.name] = render_family(OMITTED_TARGETS, [entry.snapshot for entry in entries], "")
     return b"".join([_HEADERS[format][name] + lines for name, lines in samples.items() if lines])
 

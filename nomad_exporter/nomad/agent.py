@@ -99,6 +99,7 @@ _HOST_PORT = re.compile(r"(?:\[([0-9a-f:.]{2,45})\]|([a-z0-9_.-]{1,253})):([0-9]
 _HOST_NAME = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
 
 
+@lru_cache(1 << 15)  # Likewise.
 def advertised_address(scheme: Scheme, host_port: str) -> Address | None:
     """Return the address that an agent advertises as ``host:port``; None unless the text names one machine."""
     found = _HOST_PORT.fullmatch(host_port.lower())

@@ -128,7 +128,11 @@ def _with_age(response: Response, state: SourceState[Health], now: Instant) -> R
 def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
     """Return 200 if the verdict about every selected agent is ok, else 503; the body is a report as JSON."""
     gap = _find_gap(question, site, request)
-    evaluations = [] if gap else evaluate_agents(site, select_agents(site, request), now, [question])
+    entries = () if gap else select_agents(site, request)
+    if "agent" not in request.query_params and (clusters := request.query_params.get("cluster")):
+        require_clusters(site, clusters)
+        entries = tuple(entry for entry in entries if entry.snapshot.agent.cluster in clusters)
+    evaluations = evaluate_agents(site, entries, now, [question])
     if not evaluations:
         gap = gap or Verdict(question, VerdictReason.NOT_DISCOVERED, "No agent is known.")
         return _verdict_response(question, to_dict(build_gap_report(gap)), (), now)
@@ -156,13 +160,18 @@ def _find_gap(question: Question, site: Site, request: Request) -> Verdict | Non
     if not site.discoveries:
         return None
     names, clusters = request.query_params.get("agent", ()), request.query_params.get("cluster", ())
+    discoveries = site.discoveries_of(clusters)
     if question is Question.QUORUM:
         # Also for a known name: the server that is meant may be its namesake in a cluster that is missing.
-        return find_gap(question, site.discoveries_of(clusters), names)
+        return find_gap(question, discoveries, names)
     if not names:
-        return None if question is Question.LIVE and site.store.size else find_gap(question, site.discoveries)
+        return None if question is Question.LIVE and site.store.size else find_gap(question, discoveries)
     unknown = [name for name in names if not find_agents(site, name, clusters)]
-    gap = find_gap(question, site.discoveries_of(clusters), unknown) if unknown else None
+    gap = find_gap(question, discoveries, unknown) if unknown else None
+    if unknown and not gap and not all(each.is_current for each in discoveries):
+        gap = Verdict(
+            question, VerdictReason.NOT_DISCOVERED, "No such agent is known, but discovery is not up to date."
+        )
     # Nothing proves that this agent is dead, and a liveness probe would restart it.
     is_probe = question is Question.LIVE and len(names) == 1
     return replace(gap, reason=VerdictReason.STARTING) if gap and is_probe else gap

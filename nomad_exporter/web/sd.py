@@ -22,7 +22,10 @@ def service_discovery(site: Site, request: Request, _: Instant) -> Response:
     require_clusters(site, clusters)
     if gap := find_gap(Question.READY, site.discoveries_of(clusters)):
         raise HTTPError(503, f"{gap.reason}: {gap.message}")
-    if any(region.may_lack_clients for each in site.discoveries_of(clusters) for region in each.regions.values()):
+    with_clients = [each for each in site.discoveries_of(clusters) if not each.seeds[0].servers_only]
+    if roles != {Role.SERVER} and any(
+        region.may_lack_clients for each in with_clients for region in each.regions.values()
+    ):
         raise HTTPError(503, "no client is known, and there is no leader")
     if site.store.pending:
         raise HTTPError(503, f"agents not polled yet: {site.store.pending}")

@@ -103,6 +103,12 @@ def test_check_needs_no_server_name_for_a_client_as_seed(served, env):
     assert (ended.returncode, re.findall(r"OK (\w+)", ended.stdout)) == (0, ["s1", "c1"]), ended.stdout
 
 
+def test_seed_with_a_name_needs_no_server_name_either(env):
+    assert run("check", "--nomad.discover", "--nomad.agent-name=me", "--timeout=15s", env=env).stdout.startswith(
+        "OK me"
+    )
+
+
 def test_prometheus_scrapes_every_agent_as_documented(env, tmp_path):
     for name, variable in {"ca": "NOMAD_CACERT", "cli": "NOMAD_CLIENT_CERT", "cli-key": "NOMAD_CLIENT_KEY"}.items():
         shutil.copy(env[variable], tmp_path / f"{name}.pem")

@@ -65,6 +65,8 @@ def watcher(monkeypatch):
         ),
         ([], "discover: [{address: 'http://user:password@a:1'}]", "set allow to"),
         ([], "discover: [{cluster: a}]", "must have an address"),
+        (["--nomad.discover-allow=10.0.0.0/8"], "discover: [{address: 'http://a:1'}]", "set allow in its entries"),
+        ([], "discover: [{address: 'https://a:1', token: a}, {address: 'https://b:1'}]", "must have the token"),
         ([], "discover: []", "must list at least one"),
         ([], "agents: [{address: 'http://a:1', allow: [10.0.0.0/8]}]", "unknown key"),
     ],

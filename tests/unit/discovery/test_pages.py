@@ -46,10 +46,22 @@ def test_nothing_is_restarted_because_discovery_fails():
     assert watcher.get("/health/live?agent=s1").status_code == watcher.get("/-/healthy").status_code == 200
 
 
+def test_name_is_unknown_only_if_discovery_would_have_found_it():
+    watcher = Watcher().run()
+    assert watcher.get("/health/live?agent=new").status_code == 404
+
+    watcher.tamper = lambda *_: Reply(403, b"Permission denied")
+    assert watcher.run().get("/health/live?agent=new").status_code == 200
+    assert watcher.get("/health/ready?agent=new").status_code == 503
+
+
 def test_missing_cluster_is_not_answered_for_by_another():
     found, missing = Watcher(seed(cluster="lab")).run(2), Watcher(seed("127.0.1.9", cluster="prod")).run()
     site = replace(site_of(found.store), discoveries=[found.shown, missing.shown])
     statuses = {
+        "/health/live?cluster=prod": 503,
+        "/health/ready?cluster=lab": 200,
+        "/health/ready?cluster=x": 404,
         **dict.fromkeys(("/health/quorum?agent=s1", "/health/quorum", "/health/ready", "/sd"), 503),
         **dict.fromkeys(
             ("/health/quorum?agent=s1&cluster=lab", "/health/ready?agent=s1", "/sd?cluster=lab", "/-/ready"), 200
@@ -114,6 +126,7 @@ def test_restarted_server_without_leader_and_nodes_deletes_no_target():
 
     assert len(json.loads(running.run(3).get("/sd").body)) == 5
     assert restarted.run().get("/sd").status_code == 503
+    assert restarted.get("/sd?role=server").status_code == 200
 
 
 def test_probes_beside_a_server_are_about_this_server():

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import json
+from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from nomad_exporter.discovery.refresh import refresh
+from nomad_exporter.discovery.round import Round
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
 from nomad_sim.versions import VERSIONS
-from tests.support.clusters import calm_cluster, elected_cluster, server_setups
+from tests.support.clusters import calm_cluster, elected_cluster, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
 
 EVERYONE = "s1 s2 s3 c1 c2"
@@ -178,11 +183,44 @@ def test_configured_region_that_is_not_found_is_a_gap():
     assert b"not in the region west" in watcher.get("/health/quorum").body
 
 
-def test_seeds_of_two_clusters_need_two_names():
-    other = replace(server_setups(1, net=2)[0], name="t1", id="t1")
-    watcher = Watcher(seed(), seed("127.0.2.1"), cluster=elected_cluster(*server_setups(1), other)).run()
+@pytest.mark.parametrize("host", ["127.0.1.1", "127.0.1.101"], ids=["server", "client"])
+def test_seed_of_another_cluster_never_answers_for_this_one(host):
+    watcher = Watcher(seed(host), seed("127.0.2.1")).run()
+    assert b"has never answered (http://127.0.2.1" in watcher.get("/").body
 
-    assert b"different Nomad clusters" in watcher.get("/health/ready").body
+    watcher.cluster.add(replace(server_setups(1, net=2)[0], name="t1", id="t1"))
+    assert b"different Nomad clusters" in watcher.run().get("/").body
+
+    for name in ("s1.global", "s2.global", "c1"):
+        watcher.cluster.kill(name)
+    assert watcher.run(3).names == EVERYONE
+    assert watcher.get("/health/quorum").status_code == 503
+
+
+@pytest.mark.parametrize(("node_id", "names"), [("id-global-s1", "s1"), ("other", "s1 s1-other")])
+def test_node_with_the_name_of_a_server_waits_for_its_answer(node_id, names):
+    both = replace(server_setups(1)[0], client=True, servers=("127.0.1.1:4647",))
+    nodes = json.dumps([{"ID": node_id, "Name": "s1", "Address": "127.0.2.1", "Status": "ready"}]).encode()
+    watcher = Watcher(cluster=elected_cluster(both))
+    watcher.tamper = lambda path, reply: replace(reply, body=nodes) if path.endswith("per_page=1") else reply
+
+    assert (watcher.run().names, watcher.run().names) == ("s1", names)
+
+
+def test_seed_that_hangs_leaves_time_for_the_next():
+    watcher = Watcher(seed(), seed("127.0.1.2"))
+
+    def hang(path, seconds, body_limit):
+        if path == "/v1/agent/self":
+            return watcher.wire(seed().agent).get(path, seconds, body_limit)
+        pass_time(watcher.cluster, seconds)
+        return Failure(FailureReason.TIMEOUT, "")
+
+    def connect(agent):
+        return nullcontext(SimpleNamespace(get=hang) if agent == seed().agent else watcher.wire(agent))
+
+    means = Round(connect=connect, clock=watcher.now, timeout=4.0, deadline=watcher.now() + 2.0)
+    assert refresh(watcher.discovery, means).is_current
 
 
 @pytest.mark.parametrize(("name", "host"), [("c1", "127.0.9.9"), ("mine", "127.0.1.101")])
