@@ -164,8 +164,10 @@ def cluster_states(
     just added counts once it has been polled. The numbers of agents by state need the verdicts ``live`` and ``ready``.
     ``fleet`` are all agents, if clients were not evaluated: the region that they report counts.
     """
-    unpolled = {each.snapshot.agent.cluster for each in evaluations if not each.snapshot.is_polled}
-    countable = _countable(evaluations) if unpolled else evaluations  # Nearly always, all have been polled.
+    new = [each.snapshot.agent for each in evaluations if not each.snapshot.is_polled]
+    # Discovered clients arrive all the time, and the servers vouch for their role.
+    unpolled = {agent.cluster for agent in new if not (agent.is_discovered and agent.is_client)}
+    countable = _countable(evaluations) if new else evaluations  # Nearly always, all have been polled.
     only_regions = _only_regions(fleet or [each.snapshot for each in countable])
     members: dict[tuple[str, str], list[Evaluation]] = defaultdict(list)
     for evaluation in countable:

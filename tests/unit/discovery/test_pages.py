@@ -142,3 +142,11 @@ def test_probes_beside_a_server_are_about_this_server():
     }
 
     assert {path: handle(site, get(path), watcher.now()).status_code for path in statuses} == statuses
+
+
+@pytest.mark.parametrize(("like", "status"), [("c1", 200), ("s1", 503)])
+def test_quorum_waits_for_the_first_poll_of_a_new_server_only(like, status):
+    watcher = Watcher().run(2)
+    watcher.store.replace([*watcher.discovery.agents, replace(watcher.store.get(like).snapshot.agent, name="new")])
+
+    assert watcher.get("/health/quorum").status_code == status
