@@ -135,10 +135,11 @@ class Store(Generic[R]):
         """Replace the configured agents; an agent at the same address keeps its snapshot."""
         with self._lock:
             before = self._entries
-            self._entries = {agent.key: self._entry_after(before.get(agent.key), agent) for agent in agents}
+            entries = {agent.key: self._entry_after(before.get(agent.key), agent) for agent in agents}
+            # With discovery, the first agents come here. They are pending before readers see them, who take no lock.
+            self._pending = entries.keys() & (self._pending if before else entries)
+            self._entries = entries
             self._index_names()
-            unpolled = self._pending if before else self._entries  # With discovery, the first agents come later.
-            self._pending = self._entries.keys() & unpolled
             self._peers.clear()
             for key, entry in self._entries.items():
                 self._move(key, None, entry.snapshot.leadership)

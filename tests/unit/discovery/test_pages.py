@@ -150,3 +150,10 @@ def test_quorum_waits_for_the_first_poll_of_a_new_server_only(like, status):
     watcher.store.replace([*watcher.discovery.agents, replace(watcher.store.get(like).snapshot.agent, name="new")])
 
     assert watcher.get("/health/quorum").status_code == status
+
+
+def test_exporter_is_ready_only_after_polls_of_the_first_discovered_agents():
+    store = fleet()
+    store.replace([REMOTE])
+
+    assert handle(site_of(store), get("/-/ready"), NOW).status_code == 503
