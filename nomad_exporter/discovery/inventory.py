@@ -55,8 +55,7 @@ class Inventory:
     """The servers and the clients of a region."""
 
     servers: tuple[Member, ...] = ()
-    clients: Clients | None = None
-    """None if they were never listed."""
+    clients: Clients = field(default_factory=Clients)
     has_leader: bool = False
     failure: Failure | None = None
     """Why a part is missing, or is that of an earlier inventory."""
@@ -67,7 +66,7 @@ class Inventory:
         return self.has_leader and not self.failure
 
 
-def read_inventory(ask: Ask, origin: Origin, before: Clients | None, known: Nodes | None) -> Inventory:
+def read_inventory(ask: Ask, origin: Origin, before: Clients, known: Nodes | None) -> Inventory:
     """Ask one agent for the inventory. Raises Unanswered unless it lists at least the servers.
 
     The list of nodes is not read if it is the same as ``before``, or if it is ``known`` from a poll.
@@ -85,15 +84,15 @@ def read_inventory(ask: Ask, origin: Origin, before: Clients | None, known: Node
 
 
 def _read_clients(
-    ask: Ask, origin: Origin, servers: Iterable[Member], head: Nodes, before: Clients | None, known: Nodes | None
+    ask: Ask, origin: Origin, servers: Iterable[Member], head: Nodes, before: Clients, known: Nodes | None
 ) -> Clients:
     index = known.index if known else head.index
     if head.has_leader and (index or 0) > (head.index or 0):
         raise Unanswered(_BEHIND)
     version = None if index is None else (index, origin.rules)
     # Without a leader, a server that has restarted knows only the nodes of its last snapshot.
-    is_older = before and before.version and not head.has_leader and (index or 0) < before.version[0]
-    if before and (is_older or (version and version == before.version)):
+    is_older = before.version and not head.has_leader and (index or 0) < before.version[0]
+    if is_older or (version and version == before.version):
         return before
     can_filter = all(_version(server) >= FILTER_VERSION for server in servers if server.status == "alive")
     if origin.seed.filter and not can_filter:
@@ -106,9 +105,7 @@ def _read_clients(
     port, has_tls = origin.advertised.port, origin.advertised.scheme == "https"
     is_unusual = f'not (HTTPAddr matches ":{port}$") or TLSEnabled != {str(has_tls).lower()}'
     unusual = _matching(ask, is_unusual) if can_filter else everyone
-    return Clients(
-        nodes, everyone if selected is None else selected, unusual, before.details if before else {}, version
-    )
+    return Clients(nodes, everyone if selected is None else selected, unusual, before.details, version)
 
 
 def _version(server: Member) -> tuple[int, ...]:

@@ -60,7 +60,7 @@ def find_origin(seed: Seed, known: Origin | None, means: Round) -> Origin:
     rpc = advertised_address("http", answer.rpc_address)
     offset = advertised.port - rpc.port if rpc else DEFAULT_PORT_OFFSET
     # Not the gossip of a server: after its start, it has only itself there.
-    peers = marks(answer.configuration or () if answer.member else _ask_servers(agent, answer.region, means))
+    peers = marks((answer.configuration or ()) if answer.member else _ask_servers(agent, answer.region, means))
     origin = Origin(replace(seed, agent=agent), answer.region, advertised, offset, peers)
     if answer.member and origin.server_address(answer.member) == agent.address:
         return origin
@@ -103,7 +103,7 @@ def _confirm_port(origin: Origin, own: AgentSelf, means: Round) -> Origin:
         if isinstance(server, Agent):
             try:
                 with means.connect(server) as wire:
-                    if means.part(0.5).ask(wire, SELF).name == member.name:
+                    if means.half().ask(wire, SELF).name == member.name:
                         return guess
             except Unanswered as error:
                 failures.append(

@@ -32,7 +32,7 @@ def refresh(before: Discovery, means: Round) -> Discovery:
         address = seed.agent.address
         known = before.origins.get(address)
         try:
-            origins[address] = find_origin(seed, known, means.part(0.5))
+            origins[address] = find_origin(seed, known, means.half())
         except Unanswered as error:
             failures[address] = _at(address, error.failure)
             origins |= {address: known} if known else {}
@@ -63,7 +63,7 @@ def _best_inventory(
         if agent.address in failed:
             failures.append(failed[agent.address])
             continue
-        ask = means.ask if agent is candidates[-1] else means.part(0.5).ask
+        ask = means.ask if agent is candidates[-1] else means.half().ask
         try:
             with means.connect(agent) as wire:
                 clients = (best or before.inventory).clients

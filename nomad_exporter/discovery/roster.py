@@ -10,7 +10,7 @@ from nomad_exporter.discovery.inventory import Clients, Inventory
 from nomad_exporter.discovery.origin import Origin
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources.nodes import DOWN, Node
+from nomad_exporter.nomad.sources.nodes import DOWN, Node, possible_names
 
 LOST_SECONDS = 900.0
 """How long a dead machine is polled after the servers gave it up; its alert needs ten minutes."""
@@ -56,7 +56,7 @@ Roster = Mapping[tuple[Role, str], Found]
 
 def next_roster(before: Roster, inventory: Inventory, origin: Origin, silent: Container[Address], now: float) -> Roster:
     """Return the roster after an inventory, servers first; ``silent`` are the servers that respond to no poll."""
-    clients = inventory.clients or Clients()
+    clients = inventory.clients
     listed = (*_servers(before, inventory, origin, silent, now), *_clients(before, clients, origin, now))
     found = {each.key: each for each in listed}
     reported = {server.name for server in inventory.servers} | {node.id for node in clients.nodes}
@@ -133,7 +133,7 @@ def _with_names(found: list[Found], before: Roster, now: float) -> Iterator[Foun
     for each in sorted(found, key=lambda each: (each.role is Role.CLIENT, each.key not in kept)):
         old, own = before.get(each.key), each.own_name
         former = kept.get(each.key, "") if old and old.own_name == own else ""
-        names = (former, own, f"{own}-{each.id[:8]}", f"{own}-{each.id}")
+        names = (former, *possible_names(own, each.id))
         # Only an agent that imitates the names of others has none.
         if name := next((name for name in names if name not in taken), None):
             taken.add(name)

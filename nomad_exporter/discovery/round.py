@@ -42,10 +42,10 @@ class Round:
     max_age: float = 0.0
     """How old their list of nodes may be to be used."""
 
-    def part(self, share: float) -> Round:
-        """Return the round with a share of its remaining time, so that an agent that hangs leaves time for others."""
+    def half(self) -> Round:
+        """Return the round with half of its remaining time, so that an agent that hangs leaves time for others."""
         now = self.clock()
-        return replace(self, deadline=now + share * self.deadline.since(now))
+        return replace(self, deadline=now + self.deadline.since(now) / 2)
 
     def ask(self, wire: Wire, source: Source[Any]) -> Any:
         """Return the answer of an agent. Raises Unanswered."""

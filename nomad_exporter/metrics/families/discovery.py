@@ -31,7 +31,7 @@ def _refusals(region: Region) -> list[Refusal]:
 
 
 def _agents(region: Region) -> Samples:
-    nodes = region.inventory.clients.nodes if region.inventory.clients else ()
+    nodes = region.inventory.clients.nodes
     refused = len(_refusals(region))
     filtered = sum(not found.is_selected for found in region.roster.values())
     retired = sum(node.status == DOWN and (Role.CLIENT, node.id) not in region.roster for node in nodes)

@@ -100,11 +100,16 @@ def _name_uniquely(nodes: Iterable[Node]) -> Iterable[Node]:
     """Yield the nodes, the oldest first; one whose name is taken has a part of its ID, or the whole ID, in its name."""
     taken: set[str] = set()
     for node in sorted(nodes, key=lambda node: (node.create_index, node.id)):
-        names = (node.name, f"{node.name}-{node.id[:8]}", f"{node.name}-{node.id}")
+        names = possible_names(node.name, node.id)
         name = next((name for name in names if name not in taken), None)
         if name:  # Only a node that imitates the names of others has none.
             taken.add(name)
             yield node if name == node.name else replace(node, name=name)
+
+
+def possible_names(name: str, node_id: str) -> tuple[str, ...]:
+    """Return the labels ``agent`` that a node can have, the preferred one first."""
+    return name, f"{name}-{node_id[:8]}", f"{name}-{node_id}"
 
 
 # Decoding and requests.
