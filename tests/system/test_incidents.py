@@ -15,7 +15,7 @@ from nomad_sim.incidents.scenario import Incident, Requirements
 from tests.support.demo import running_demo
 from tests.support.incident_checks import INTERVAL, PACE, IncidentCheck
 from tests.support.profiles import share
-from tests.support.scraping import Page, page
+from tests.support.scraping import QUESTIONS, Page, page
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]  # A test may wait for the demos of others.
@@ -38,8 +38,9 @@ def arguments(requirements: Requirements) -> list[str]:
     return [*size, "--pace", str(PACE), "--interval", str(INTERVAL), *flags]
 
 
-def all_ready(scraped: Page) -> bool:
-    return all(value == 1 for _, value in scraped.samples["nomad_agent_ready"])
+def is_settled(scraped: Page) -> bool:
+    """Return whether every verdict is yes; the quorum needs more polls for that than readiness."""
+    return all(value == 1 for metric in QUESTIONS.values() for _, value in scraped.samples[metric])
 
 
 def run_all_steps(incident: Incident) -> None:
@@ -48,7 +49,7 @@ def run_all_steps(incident: Incident) -> None:
         address = urlsplit(demo.exporter)
         pool = HTTPConnectionPool(address.hostname or "", address.port, timeout=PATIENCE, retries=False)
         with pool:
-            eventually(lambda: all_ready(page(pool)), patience=3 * PATIENCE)  # Demos start slowly on a busy machine.
+            eventually(lambda: is_settled(page(pool)), patience=3 * PATIENCE)  # A busy machine starts demos slowly.
             check = IncidentCheck(demo, incident, pool, page(pool))
             for number, step in enumerate(incident.steps, 1):
                 check.run_step(number, step)
