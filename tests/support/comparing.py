@@ -81,8 +81,8 @@ MAX_RETRIES = 30
 
 @cache
 def recordings() -> tuple[Recording, ...]:
-    """Return all recordings, sorted by path, except those of nodes: their cluster ran jobs."""
-    return tuple(_read(path) for path in sorted(FOLDER.rglob("*.json")) if not path.name.startswith("nodes"))
+    """Return all recordings, sorted by path, except those of workloads: their cluster ran jobs."""
+    return tuple(_read(path) for path in sorted(FOLDER.rglob("*.json")) if not path.match("workloads*/*/*"))
 
 
 def _read(path: Path) -> Recording:
