@@ -70,7 +70,7 @@ golden: $(INSTALLED)
 # where docs/runbooks.md is served.
 rules: $(INSTALLED)
 	$(BIN)/python -m tools.rules "$$RUNBOOKS"
-	cp prometheus/nomad.rules.yml nomad_sim/prometheus/
+	cp prometheus/*.rules.yml nomad_sim/prometheus/
 	@$(MAKE) --no-print-directory chart
 
 # Write the dashboards for Grafana from tools/dashboards.
@@ -88,7 +88,7 @@ CHART_FILES := helm/nomad-exporter/files
 chart:
 	@rm -rf $(CHART_FILES)
 	@mkdir $(CHART_FILES)
-	cp prometheus/nomad.rules.yml $(wildcard grafana/*.json) $(CHART_FILES)
+	cp prometheus/*.rules.yml $(wildcard grafana/*.json) $(CHART_FILES)
 
 # What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests.
 HELM := $(VENV)/helm

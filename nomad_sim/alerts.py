@@ -17,6 +17,9 @@ SCRAPE_SECONDS = 30.0
 MAX_SECONDS = 25 * 60.0
 """The time in production until every alert about a lasting fault fires, except that about different versions."""
 
+RULE_FILES = ("nomad.rules.yml", "nomad-workloads.rules.yml")
+"""The rules for the metrics of the exporter, and those for Nomad's own telemetry."""
+
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 _DURATION = re.compile(
@@ -29,9 +32,9 @@ def speed(pace: float) -> float:
     return min(SPEED * pace, MAX_SPEED)
 
 
-def production_rules() -> str:
-    """Return the rules for production, as YAML."""
-    return files(__package__).joinpath("prometheus", "nomad.rules.yml").read_text()
+def production_rules(name: str = RULE_FILES[0]) -> str:
+    """Return a file of the rules for production, as YAML."""
+    return files(__package__).joinpath("prometheus", name).read_text()
 
 
 def speed_up(rules: str, factor: float) -> str:

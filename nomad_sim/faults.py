@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 
+from nomad_sim.model import jobs
 from nomad_sim.model.agents import Agent, Server, State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.runtime import ClusterServer
@@ -124,6 +125,23 @@ FAULTS: Mapping[str, Fault] = {
         _operation(lambda cluster, name: cluster.set_eligibility(name, True)),
         "place allocations on a client again",
         client_only=True,
+    ),
+    "run-big-job": Fault(
+        _operation(lambda cluster, name: cluster.run_job(name, jobs.TOO_BIG)),
+        "submit a job that needs more CPU than any client has",
+        "purge-jobs",
+        _RUNNING,
+        server_only=True,
+    ),
+    "run-crashing-job": Fault(
+        _operation(lambda cluster, name: cluster.run_job(name, jobs.CRASHES)),
+        "submit a job whose tasks crash at each start",
+        "purge-jobs",
+        _RUNNING,
+        server_only=True,
+    ),
+    "purge-jobs": Fault(
+        _operation(Cluster.purge_jobs), "stop and purge the submitted jobs", states=_RUNNING, server_only=True
     ),
     "expire-certificate": Fault(
         ClusterServer.expire_certificate,

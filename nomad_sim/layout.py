@@ -123,6 +123,7 @@ def _setup(
         acl=options.acl,
         tls=files.tls("server" if server else "client", region, options.verify_https_client) if files else None,
         enable_debug=options.enable_debug,
+        prometheus_metrics=True,
         encrypted=options.encrypted,
     )
 

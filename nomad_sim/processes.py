@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import os
 import shutil
 import signal
@@ -95,15 +96,12 @@ def exporter_config_file(folder: Path) -> Path:
     return folder / "nomad-exporter.yml"
 
 
-def prometheus_program(options: Options, folder: Path) -> Program:
-    """Return a Prometheus that scrapes the exporter and evaluates alerts; its files are in ``folder``."""
-    file, rules, speed = folder / "prometheus.yml", folder / "nomad.rules.yml", alerts.speed(options.pace)
-    rules.write_text(alerts.speed_up(alerts.production_rules(), speed))
-    interval = f"{1000 * alerts.SCRAPE_SECONDS / speed:.0f}ms"
-    target = join_host_port(options.host, options.exporter_port)
-    job = {"job_name": "nomad", "static_configs": [{"targets": [target]}]}
-    intervals = dict.fromkeys(("scrape_interval", "scrape_timeout", "evaluation_interval"), interval)
-    file.write_text(json.dumps({"global": intervals, "rule_files": [str(rules)], "scrape_configs": [job]}, indent=2))
+def prometheus_program(options: Options, credentials: Credentials, folder: Path) -> Program:
+    """Return a Prometheus that scrapes exporter and agents, and evaluates alerts; its files are in ``folder``."""
+    for name in alerts.RULE_FILES:
+        (folder / name).write_text(alerts.speed_up(alerts.production_rules(name), alerts.speed(options.pace)))
+    file = folder / "prometheus.yml"
+    file.write_text(json.dumps(_prometheus_config(options, credentials), indent=2))
     command = (
         shutil.which("prometheus") or "prometheus",
         f"--config.file={file}",
@@ -112,6 +110,28 @@ def prometheus_program(options: Options, folder: Path) -> Program:
         "--log.level=error",
     )
     return Program("prometheus", command, options.host, options.prometheus_port)
+
+
+def _prometheus_config(options: Options, credentials: Credentials) -> dict[str, object]:
+    milliseconds = round(1000 * alerts.SCRAPE_SECONDS / alerts.speed(options.pace))
+    exporter = join_host_port(options.host, options.exporter_port)
+    labels = {"agent": "agent", "cluster": "nomad_cluster", "region": "nomad_region"}
+    # One job for both roles: unlike real certificates, those of the demo have the addresses of their agents.
+    agents = {
+        "job_name": "nomad-agents",
+        # One process answers for all agents, so a large fleet is scraped less often.
+        "scrape_interval": f"{2 * milliseconds * math.ceil(options.agents / SMALL_FLEET)}ms",
+        "http_sd_configs": [{"url": f"http://{exporter}/sd", "refresh_interval": "2s"}],
+        "tls_config": {name: value for name, value in asdict(credentials).items() if value and name != "token_file"},
+        "relabel_configs": [
+            {"source_labels": [f"__meta_nomad_{name}"], "target_label": label} for name, label in labels.items()
+        ],
+    }
+    return {
+        "global": dict.fromkeys(("scrape_interval", "scrape_timeout", "evaluation_interval"), f"{milliseconds}ms"),
+        "rule_files": alerts.RULE_FILES,
+        "scrape_configs": [{"job_name": "nomad", "static_configs": [{"targets": [exporter]}]}, agents],
+    }
 
 
 def _exporter_config(options: Options, setups: Sequence[Setup], credentials: Credentials) -> dict[str, object]:

@@ -170,7 +170,7 @@ async def _start_program(program: Program, stack: AsyncExitStack) -> Process:
 
 def _programs(options: Options, setups: Sequence[Setup], credentials: Credentials, folder: Path) -> list[Program]:
     exporter = [processes.exporter_program(options, setups, credentials, folder)] if options.exporter else []
-    return [*exporter, *([processes.prometheus_program(options, folder)] if options.prometheus else [])]
+    return [*exporter, *([processes.prometheus_program(options, credentials, folder)] if options.prometheus else [])]
 
 
 def _certificates(options: Options, folder: Path) -> CertificateFiles | None:

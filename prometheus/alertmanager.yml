@@ -2,7 +2,7 @@
 # Add your own receivers, and the parts that you need to your own file.
 route:
   receiver: tickets
-  # All alerts about one cluster are one notification.
+  # All alerts about the agents of one cluster are one notification, and those about its workloads another.
   group_by: [cluster, job, nomad_cluster, nomad_region]
   # Alerts have no order: wait until the cause is there, and inhibits its effects.
   group_wait: 1m
@@ -53,6 +53,11 @@ inhibit_rules:
       - alertname=~"NomadClientsNotReady|NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping"
       - nomad_cluster!=""
     equal: [cluster, job, nomad_cluster, nomad_region]
+
+  # Without a leader nothing is placed. Alerts about Nomad's own telemetry have no label `job`.
+  - source_matchers: [alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs", nomad_cluster!=""]
+    target_matchers: [alertname=~"NomadAllocationsQueued|NomadAllocationsFailing|NomadEvaluationsWaiting", nomad_cluster!=""]
+    equal: [cluster, nomad_cluster, nomad_region]
 
   # Two clusters with one name contradict each other.
   - source_matchers: [alertname="NomadTwoLeaders", nomad_cluster!=""]

@@ -29,7 +29,9 @@ SCHEMAS = Path(sys.prefix, "prometheus-operator.json")
 _PRINT_SCHEMAS = """
 import json
 from cloudcoil.models.prometheus_operator.v1 import PodMonitor, PrometheusRule, ServiceMonitor
-print(json.dumps({kind.__name__: kind.model_json_schema() for kind in (PodMonitor, PrometheusRule, ServiceMonitor)}))
+from cloudcoil.models.prometheus_operator.v1alpha1 import ScrapeConfig
+kinds = (PodMonitor, PrometheusRule, ScrapeConfig, ServiceMonitor)
+print(json.dumps({kind.__name__: kind.model_json_schema() for kind in kinds}))
 """
 
 

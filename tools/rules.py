@@ -12,19 +12,25 @@ from typing import Any
 import yaml
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
+"""The rules for the metrics of the exporter."""
+
+WORKLOAD_RULES = RULES.with_name("nomad-workloads.rules.yml")
+"""The rules for Nomad's own telemetry."""
+
+FILES = (RULES, WORKLOAD_RULES)
 
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
 
 
-def load_rules() -> Sequence[Rule]:
-    """Return all rules, in the order of the file."""
-    return [rule for group in yaml.safe_load(RULES.read_text())["groups"] for rule in group["rules"]]
+def load_rules(files: Sequence[Path] = FILES) -> Sequence[Rule]:
+    """Return all rules, in the order of the files."""
+    return [rule for file in files for group in yaml.safe_load(file.read_text())["groups"] for rule in group["rules"]]
 
 
-def load_alerts() -> Sequence[Rule]:
+def load_alerts(files: Sequence[Path] = FILES) -> Sequence[Rule]:
     """Return the alerting rules; two of them have the same name if they differ in severity."""
-    return [rule for rule in load_rules() if "alert" in rule]
+    return [rule for rule in load_rules(files) if "alert" in rule]
 
 
 def link_runbooks(rules: str, address: str) -> str:
@@ -38,4 +44,5 @@ def link_runbooks(rules: str, address: str) -> str:
 
 if __name__ == "__main__":
     for runbooks in filter(None, sys.argv[1:]):
-        RULES.write_text(link_runbooks(RULES.read_text(), runbooks))
+        for path in FILES:
+            path.write_text(link_runbooks(path.read_text(), runbooks))

@@ -39,6 +39,18 @@ podMonitor:
 # Annotations of the Pods, such as `{prometheus.io/scrape: "true", prometheus.io/port: "9441"}` for a Prometheus that selects Pods by them.
 podAnnotations: {}
 
+scrapeConfig:
+  # Create ScrapeConfigs that lead Prometheus to [Nomad's own telemetry](#jobs-and-nodes) on every agent.
+  enabled: false
+  # Labels by which the operator selects them.
+  labels: {}
+  # With TLS, all regions of the agents, as in the names of their certificates.
+  regions: [global]
+  # With TLS, `ca`, `cert` and `keySecret` as in a ScrapeConfig; `serverName` is that of each role by default.
+  tlsConfig: {}
+  # More fields, such as `scrapeInterval` and `metricRelabelings`. Credentials are refused: every agent would receive them.
+  spec: {}
+
 prometheusRule:
   # Create a PrometheusRule with [the project's alerts](../../docs/runbooks.md).
   enabled: false

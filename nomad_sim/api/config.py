@@ -16,6 +16,8 @@ from typing import Any
 from nomad_sim.go import join_host_port
 from nomad_sim.setup import Setup, Tls
 
+_TELEMETRY = ("PrometheusMetrics", "PublishAllocationMetrics", "PublishNodeMetrics")
+
 
 def agent_config(setup: Setup) -> dict[str, Any]:
     """Return the ``config`` of ``GET /v1/agent/self``; callers must not modify it.
@@ -57,6 +59,7 @@ def _from_setup(setup: Setup) -> dict[str, Any]:
         "Ports": {"HTTP": setup.http, "RPC": setup.rpc, "Serf": setup.serf},
         "Region": setup.region,
         "Server": _server(setup),
+        "Telemetry": dict.fromkeys(_TELEMETRY, setup.prometheus_metrics),
         "TLSConfig": _tls(setup.tls) if setup.tls else {},
         "Version": {"Version": setup.version.build},
     }

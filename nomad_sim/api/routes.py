@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
-from nomad_sim.api import health, monitor, pool, pprof, region, servers
+from nomad_sim.api import health, monitor, pool, pprof, region, servers, telemetry
 from nomad_sim.api.acl import (
     AGENT_READ,
     AGENT_WRITE,
@@ -78,13 +78,6 @@ def _join(api: NomadApi, agent: Agent, request: ApiRequest) -> ApiResponse:
     return pool.join(api.acl, api.cluster, agent, request)
 
 
-def _prometheus(api: NomadApi, agent: Agent, request: ApiRequest) -> ApiResponse:
-    if not (agent.setup.prometheus_metrics and request.first("format") == "prometheus"):
-        return error_response(agent.setup.version, 415, "Prometheus is not enabled")
-    goroutines = stats(api.cluster.world, agent)["runtime"]["goroutines"]
-    return ApiResponse(200, f"go_goroutines {goroutines}\n".encode(), "text/plain; version=0.0.4")
-
-
 def _with_world(endpoint: Callable[..., Reply]) -> Endpoint:
     return lambda api, agent, request: endpoint(api.cluster.world, agent, request)
 
@@ -113,7 +106,7 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/nodes": (Route(_with_world(region.list_nodes), capability=NODE_READ),),
     "/v1/operator/autopilot/health": (Route(_with_world(region.autopilot_health), capability=OPERATOR_READ),),
     "/v1/operator/raft/configuration": (Route(_with_world(region.raft_configuration), capability=OPERATOR_READ),),
-    "/v1/metrics": (Route(_prometheus),),
+    "/v1/metrics": (Route(_with_world(telemetry.metrics)),),
 }
 
 ROUTES_BY_PREFIX: Mapping[str, tuple[Route, ...]] = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_sim.incidents import access, clients, failures, maintenance, outages, storage
+from nomad_sim.incidents import access, clients, failures, maintenance, outages, storage, workloads
 from nomad_sim.incidents.scenario import Incident
 
 _ALL = (
@@ -30,6 +30,8 @@ _ALL = (
     storage.STATE_MACHINE_HUNG,
     access.ACL_OFF,
     maintenance.SECOND_CLUSTER,
+    workloads.JOB_DOES_NOT_FIT,
+    workloads.TASK_CRASHES,
 )
 
 INCIDENTS: Mapping[str, Incident] = {incident.name: incident for incident in _ALL}

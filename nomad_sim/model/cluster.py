@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from nomad_sim.model import agents, drains, gossip, gossip_loop, heartbeats, raft_loop
+from nomad_sim.model import agents, gossip, gossip_loop, heartbeats, operations, raft_loop
 from nomad_sim.model.agent_log import AgentLog
 from nomad_sim.model.agents import Agent, State
 from nomad_sim.model.state_machine import HUNG, OVERLOADED
@@ -99,11 +99,19 @@ class Cluster:
 
     def drain(self, name: str) -> None:
         """Drain a client. Raises LookupError if no leader can do it, or if the client is not registered."""
-        drains.drain(self.world, self.world.agents[name])
+        operations.drain(self.world, self.world.agents[name])
 
     def set_eligibility(self, name: str, eligible: bool) -> None:
         """Let the scheduler place allocations on a client or not. Raises LookupError as ``drain`` does."""
-        drains.set_eligibility(self.world, self.world.agents[name], eligible)
+        operations.set_eligibility(self.world, self.world.agents[name], eligible)
+
+    def run_job(self, name: str, job: str) -> None:
+        """Submit one of the ``jobs`` in the region of an agent. Raises LookupError without a leader."""
+        operations.run_job(self.world, self.world.agents[name].setup.region, job)
+
+    def purge_jobs(self, name: str) -> None:
+        """Stop and purge the submitted jobs in the region of an agent. Raises LookupError without a leader."""
+        operations.purge_jobs(self.world, self.world.agents[name].setup.region)
 
     def leave(self, name: str) -> None:
         """Let a server leave gracefully; its process ends after the leave delay."""

@@ -1,9 +1,12 @@
-"""Change the eligibility of nodes, and drain them, as an operator does through the leader."""
+"""What an operator does through the leader: change the eligibility of nodes, drain them, and run jobs."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from nomad_sim.model import heartbeats, nodes, raft_loop
 from nomad_sim.model.agents import Agent
+from nomad_sim.model.jobs import TOO_BIG, Job
 from nomad_sim.model.world import World
 
 
@@ -20,6 +23,22 @@ def drain(world: World, client: Agent) -> None:
     index = raft_loop.propose(world, _find_leader(world, region))
     world.put_nodes(region, nodes.start_drain(world.nodes[region], id_, index, world.now))
     world.schedule(world.now + world.timing.drain_duration, lambda: _finish(world, region, id_))
+
+
+def run_job(world: World, region: str, name: str) -> None:
+    """Submit a job, unless it is there already. Raises LookupError without a leader."""
+    raft_loop.propose(world, _find_leader(world, region), 2)
+    if not any((job.name, job.region) == (name, region) and job.purged > world.now for job in world.jobs):
+        eligible = (id_ for id_, node in world.nodes[region].items() if node.status == nodes.READY and node.eligible)
+        world.jobs += (Job(name, region, "" if name == TOO_BIG else next(eligible, ""), world.now),)
+
+
+def purge_jobs(world: World, region: str) -> None:
+    """Stop and purge the submitted jobs of a region. Raises LookupError without a leader."""
+    raft_loop.propose(world, _find_leader(world, region), 2)
+    world.jobs = tuple(
+        replace(job, purged=min(job.purged, world.now)) if job.region == region else job for job in world.jobs
+    )
 
 
 def _finish(world: World, region: str, id_: str) -> None:

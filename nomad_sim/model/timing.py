@@ -51,6 +51,10 @@ class Timing:
     """Interval between two writes in a region: evaluations, and changes to allocations."""
     drain_duration: float = 4.0
     """Time until all allocations have left a node that is drained."""
+    restart_delay: float = 5.0
+    """Time between two starts of a task that crashes, as its job sets it."""
+    metric_expiry: float = 60.0
+    """Time that the telemetry keeps a series after its last update."""
     link_downtime: float = 4.0
     """Time that an unstable network link is down."""
     link_uptime: float = 8.0

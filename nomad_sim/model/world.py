@@ -1,4 +1,4 @@
-"""The state of a simulated cluster: agents, network partitions, nodes, logs and the clock."""
+"""The state of a simulated cluster: agents, network partitions, nodes, jobs, logs and the clock."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from nomad_sim.model.agent_log import AgentLog, LogLine
 from nomad_sim.model.agents import Agent, Server
 from nomad_sim.model.event_queue import EventQueue
 from nomad_sim.model.gossip import Gossip
+from nomad_sim.model.jobs import Job
 from nomad_sim.model.messages import LogMessage
 from nomad_sim.model.network import Partitions, Reach
 from nomad_sim.model.nodes import Nodes
@@ -36,6 +37,7 @@ class World:
         self.partitions: Partitions = frozenset()
         self.unstable_links: frozenset[str] = frozenset()
         self.nodes: Mapping[str, Nodes] = {}
+        self.jobs: tuple[Job, ...] = ()
         self.logs: dict[str, AgentLog] = {}
 
     def schedule(self, time: float, callback: Callable[[], None]) -> None:

@@ -24,9 +24,9 @@ FILE_ONLY = {"labels", "region", "role"}
 
 def test_files_are_copies() -> None:
     copies = {path.name: path.read_bytes() for path in (CHART / "files").iterdir()}
-    rules = DOCS.parent / "prometheus/nomad.rules.yml"
+    rules = DOCS.parent.glob("prometheus/*.rules.yml")
 
-    assert copies == {path.name: path.read_bytes() for path in (rules, *DOCS.parent.glob("grafana/*.json"))}, (
+    assert copies == {path.name: path.read_bytes() for path in (*rules, *DOCS.parent.glob("grafana/*.json"))}, (
         "run make rules dashboards"
     )
 

@@ -13,6 +13,7 @@ import msgspec
 import pytest
 from grafana_foundation_sdk.models import units
 
+from tests.support import telemetry
 from tests.support.dashboards import FILES, Json, load, panels, queries
 from tests.support.grafana_schema import Dashboard
 from tests.support.real_tools import require_tool
@@ -166,7 +167,8 @@ def test_every_selector_has_the_selected_target() -> None:
 def test_counters_are_read_as_increases() -> None:
     for query in queries():
         assert set(re.findall(r"\bi?rate\(.*?\[(.*?)\]", query.expr)) <= {"$__rate_interval"}, query
-        assert len(re.findall(r"_total\{", query.expr)) == len(
+        # Nomad's own nomad_client_host_memory_total is a gauge.
+        assert len(re.findall(r"(?<!memory)_total\{", query.expr)) == len(
             re.findall(r"(?:rate|increase)\(\w+_total\{", query.expr)
         )
 
@@ -181,7 +183,7 @@ def test_board_is_not_editable(board: Json) -> None:
 
 def has_results(title: str, series: Mapping[str, int], results: Mapping[str, int], folder: Path) -> bool:
     """Return whether a query has these results, by their labels, if these series have these values."""
-    [expr] = [re.sub(r"\$\w+", ".*", query.expr) for query in queries() if query.title == title]
+    [expr] = [re.sub(r"\$[a-z]\w*", ".*", query.expr) for query in queries() if query.title == title]
     expected = [{"labels": labels, "value": value} for labels, value in results.items()]
     test = {
         "interval": "1m",
@@ -227,3 +229,32 @@ def test_nodes_without_placements_are_listed(
     results = {f'{{{node}, status="{status}"}}': 1} if is_listed else {}
 
     assert has_results("Nomad / Cluster / Nodes out of service / A", series, results, tmp_path)
+
+
+def test_queries_use_only_what_nomad_exports():
+    used = {name for query in queries() for name in telemetry.METRIC.findall(query.expr)}
+
+    assert used - telemetry.NOT_RECORDED <= telemetry.recorded_labels().keys()
+
+
+@pytest.mark.parametrize(
+    ("title", "number"),
+    [
+        ("Jobs / Jobs without a place", 1),
+        ("Jobs / Running allocations", 3),
+        ("Node / Running allocations", 2),
+    ],
+)
+def test_old_series_of_real_agents_do_not_count(title, number, tmp_path):
+    agents = {"s1": "workloads-no-leader/candidate", "s2": "workloads/leader", "c1": "workloads/client"}
+    series = {key: value for agent, name in agents.items() for key, value in telemetry.scraped(name, agent).items()}
+    old = {key: 9 for key in series if re.search('summary.*"s1"|allocations_running.*initializing', key)}
+
+    assert has_results(f"Nomad / {title} / A", series | old, {"{}": number}, tmp_path)
+
+
+def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):
+    series = {'nomad_cluster_state{nomad_cluster="prod"}': 1, **telemetry.scraped("workloads/follower", "s2")}
+
+    assert has_results("Nomad / Jobs / Failing jobs / A", series, {}, tmp_path)
+    assert has_results("Nomad / Jobs / Clusters with unknown jobs / A", series, {"{}": 1}, tmp_path)

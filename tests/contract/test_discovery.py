@@ -112,14 +112,14 @@ def test_seed_with_a_name_needs_no_server_name_either(env):
 def test_prometheus_scrapes_every_agent_as_documented(env, tmp_path):
     for name, variable in {"ca": "NOMAD_CACERT", "cli": "NOMAD_CLIENT_CERT", "cli-key": "NOMAD_CLIENT_KEY"}.items():
         shutil.copy(env[variable], tmp_path / f"{name}.pem")
-    [text] = re.findall(r"```yaml\n(scrape_configs:.+?)```", (ROOT / "docs/discovery.md").read_text(), re.DOTALL)
+    *_, text = re.findall(r"```yaml\n(scrape_configs:.+?)```", (ROOT / "docs/prometheus.md").read_text(), re.DOTALL)
 
     with running("--nomad.discover", env=env) as exporter:
         eventually_equal(lambda: exporter.get("/sd").text.count("targets"), 2)
         jobs = yaml.safe_load(text.replace("http://exporter.example.org:9441", exporter.url))["scrape_configs"]
         with prometheus.running(jobs, 2, tmp_path, interval="1s") as started:
-            expected = [("nomad-clients", "c1", 1.0), ("nomad-servers", "s1", 1.0)]
-            eventually_equal(lambda: started.query("go_goroutines > bool 0", "job", "agent"), expected)
+            expected = [("nomad-clients", "c1", "global", 1.0), ("nomad-servers", "s1", "global", 1.0)]
+            eventually_equal(lambda: started.query('up{nomad_cluster!=""}', "job", "agent", "nomad_region"), expected)
 
 
 def test_example_is_valid(files, tmp_path):

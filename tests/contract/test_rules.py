@@ -14,7 +14,7 @@ import yaml
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.render import NAMES
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_sim.alerts import production_rules
+from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.profiles import share
 from tests.support.real_tools import require_tool
 from tests.support.rule_cases import CASES, CRITICAL, STATE, WARNING, Case, flat, healthy
@@ -31,7 +31,7 @@ from tests.support.rule_tests import (
     interrupted,
     labelled,
 )
-from tools.rules import RULES, link_runbooks, load_alerts, load_rules
+from tools.rules import FILES, RULES, link_runbooks, load_alerts, load_rules
 
 FIRST, SECOND = "e1:9441", "e2:9441"
 
@@ -293,7 +293,7 @@ def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 
 def test_promtool_finds_no_fault() -> None:
     done = subprocess.run(
-        [require_tool("promtool"), "check", "rules", "--lint=all", "--lint-fatal", RULES],
+        [require_tool("promtool"), "check", "rules", "--lint=all", "--lint-fatal", *FILES],
         capture_output=True,
         text=True,
     )
@@ -302,16 +302,17 @@ def test_promtool_finds_no_fault() -> None:
 
 
 def test_demo_has_a_copy() -> None:
-    assert production_rules() == RULES.read_text(), "run make rules"
+    assert [*map(production_rules, RULE_FILES)] == [file.read_text() for file in FILES], "run make rules"
 
 
 @pytest.mark.parametrize("address", ["https://wiki.example.org/nomad?a=1&b=\\1", "docs/runbooks.md"])
-def test_runbooks_can_be_served_anywhere(address: str) -> None:
-    once = link_runbooks(RULES.read_text(), "https://first.example.org")
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
+def test_runbooks_can_be_served_anywhere(address, file) -> None:
+    once = link_runbooks(file.read_text(), "https://first.example.org")
     groups = yaml.safe_load(link_runbooks(once, address))["groups"]
     links = [rule["annotations"]["runbook_url"] for group in groups for rule in group["rules"] if "alert" in rule]
 
-    assert links == [f"{address}#{alert['alert'].lower()}" for alert in load_alerts()]
+    assert links == [f"{address}#{alert['alert'].lower()}" for alert in load_alerts([file])]
 
 
 def test_every_alert_has_a_case() -> None:
@@ -323,13 +324,13 @@ def test_every_alert_has_a_case() -> None:
     }
 
     assert {(case.alert, case.severity) for case in CASES} | about_exporters == {
-        (alert["alert"], alert["labels"]["severity"]) for alert in load_alerts()
+        (alert["alert"], alert["labels"]["severity"]) for alert in load_alerts([RULES])
     }
 
 
 def test_rules_use_only_metrics_of_the_exporter() -> None:
     own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
-    used = {name for rule in load_rules() for name in re.findall(r"\bnomad_\w+", rule["expr"])}
+    used = {name for rule in load_rules([RULES]) for name in re.findall(r"\bnomad_\w+", rule["expr"])}
 
     assert used - {"nomad_cluster", "nomad_region"} <= NAMES | own
 

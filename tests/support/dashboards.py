@@ -13,6 +13,9 @@ from tests.support.prometheus import Prometheus
 
 FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
 
+WORKLOAD_BOARDS = ("Nomad / Jobs", "Nomad / Node")
+"""The dashboards that show Nomad's own telemetry."""
+
 Json = dict[str, Any]
 
 

@@ -52,7 +52,10 @@ def manifests(text: str) -> list[Manifest]:
 
 def validate(manifest: Manifest, kubernetes: str) -> None:
     """Raise an exception unless ``manifest`` is valid for this version of Kubernetes, without any unknown field."""
-    if manifest["apiVersion"].startswith("monitoring.coreos.com/"):
+    if manifest["kind"] == "List":
+        for item in manifest["items"]:
+            validate(item, kubernetes)
+    elif manifest["apiVersion"].startswith("monitoring.coreos.com/"):
         validator = require_module("jsonschema").Draft202012Validator(_schema(manifest["kind"]))
         validator.validate(manifest)
     else:

@@ -40,6 +40,8 @@ class RuleTest:
     name: str
     series: Series
     firing: Mapping[float, Firing]
+    rules: Path = RULES
+    """The same for all tests of a run."""
 
 
 def run_rule_tests(tests: Iterable[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]:
@@ -65,7 +67,7 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
             for minute, firing in test.firing.items()
         ],
     }
-    is_ok, output = _run_promtool(content, folder)
+    is_ok, output = _run_promtool(content, folder, tests[0].rules)
     complaints = defaultdict(list)
     for world, complaint in re.findall(r'job=~\\"(t\d+) .*?(time:.*?)(?=\n +expr:|\Z)', output, re.DOTALL):
         complaints[numbered[world].name].append(complaint)
@@ -73,12 +75,12 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
     return complaints
 
 
-def _run_promtool(test: Mapping[str, object], folder: Path) -> tuple[bool, str]:
+def _run_promtool(test: Mapping[str, object], folder: Path, rules: Path) -> tuple[bool, str]:
     """Run one test, and return whether it passed, and the output."""
     interval = f"{round(60 * STEP)}s"
     file = folder / "rules_test.yml"
     # YAML includes JSON.
-    file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": interval, "tests": [test]}))
+    file.write_text(json.dumps({"rule_files": [str(rules)], "evaluation_interval": interval, "tests": [test]}))
     # promtool computes for a minute, beside tests with deadlines.
     command = ["nice", require_tool("promtool"), "test", "rules", str(file)]
     done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GOMAXPROCS": "1"})
@@ -104,8 +106,10 @@ def _segment(value: float | str | None, samples: int) -> str:
 
 
 def _expectation(world: str, minute: float, firing: Firing) -> dict[str, object]:
+    # Alerts about an exporter have no cluster, and those about workloads no job.
+    alerts = " or ".join(f'ALERTS{{alertstate="firing", {label}=~"{world} .*"}}' for label in ("job", "nomad_cluster"))
     return {
-        "expr": f'count by (alertname, severity) (ALERTS{{alertstate="firing", job=~"{world} .*"}})',
+        "expr": f"count by (alertname, severity) ({alerts})",
         "eval_time": f"{round(minute * 60)}s",
         "exp_samples": [
             {"labels": f'{{alertname="{name}", severity="{severity}"}}', "value": number}
@@ -266,7 +270,7 @@ def _part(segments: Sequence[Segment], begin: float, end: float) -> list[Segment
     return result
 
 
-def alert_texts(series: Series, alert: str, minute: float, folder: Path) -> Mapping[str, str]:
+def alert_texts(series: Series, alert: str, minute: float, folder: Path, rules: Path = RULES) -> Mapping[str, str]:
     """Return the annotations of the first alert with this name that is firing at a minute."""
     test = {
         "interval": f"{round(60 * STEP)}s",
@@ -274,5 +278,5 @@ def alert_texts(series: Series, alert: str, minute: float, folder: Path) -> Mapp
         "alert_rule_test": [{"alertname": alert, "eval_time": f"{round(minute * 60)}s", "exp_alerts": []}],
     }
     # promtool shows the texts of an alert only if it expects another one.
-    _, output = _run_promtool(test, folder)
+    _, output = _run_promtool(test, folder, rules)
     return dict(re.findall(r'[{ ](\w+)="(.*?)"[,}]', output.partition("Annotations:")[2]))

@@ -34,6 +34,7 @@ INHIBITED = {
     "no leader, late clients": (NO_LEADER, LATE_CLIENTS),
     "no leader, lost contact": (NO_LEADER, alert("NomadLeaderContactLost", "warning", agent="s1", **CLUSTER)),
     "no leader, lag": (NO_LEADER, alert("NomadApplyLag", "warning", agent="s1", **CLUSTER)),
+    "no leader, queued job": (NO_LEADER, alert("NomadAllocationsQueued", "warning", nomad_job="web", **CLUSTER)),
     "no quorum, no leader": (alert("NomadQuorumLost", **CLUSTER), NO_LEADER),
     "most clients, dead client": (LATE_CLIENTS, alert("NomadNodeDown", "warning", agent="c1", **CLUSTER)),
     "no exporter, any agent": (NO_EXPORTER, alert("NomadAgentNotLive", "warning", agent="c1", **CLUSTER)),

@@ -48,7 +48,7 @@ GROUPS: Mapping[str, Group] = {
             "second-cluster",
         ),
     ),
-    "regions": (("--regions", "2"), ("region-lost",)),
+    "regions": (("--regions", "2"), ("job-does-not-fit", "task-crashes", "region-lost")),
     "versions": ((), ("version-skew",)),
 }
 """Flags of a demo, and the incidents that it plays one after the other. All demos run at the same time."""
@@ -58,6 +58,15 @@ SELECTED = share(GROUPS)
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
 
+NOT_SIMULATED = {
+    "NomadAllocationsPending",
+    "NomadAllocationsLost",
+    "NomadEvaluationsWaiting",
+    "NomadNodeMemoryLow",
+    "NomadNodeDiskLow",
+    "NomadTelemetryMissing",
+}
+"""Alerts about Nomad's own telemetry that only promtool tests, with the series of real agents."""
 
 HEALTHY = "min(nomad:cluster_failure_tolerance:best) == 1"
 """The exporter knows the voters of all clusters, and any one of them can be lost."""
@@ -118,7 +127,7 @@ def test_every_alert_has_an_incident() -> None:
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
-    assert raised | EXPORTER_ALERTS | UNDER_LOAD == {alert["alert"] for alert in load_alerts()}
+    assert raised | EXPORTER_ALERTS | UNDER_LOAD | NOT_SIMULATED == {alert["alert"] for alert in load_alerts()}
 
 
 def test_lost_quorum_is_one_page(groups: Groups, tmp_path: Path) -> None:

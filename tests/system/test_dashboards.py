@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.support.dashboards import FILES, Query, Variables, expand, load, queries, select_all
+from tests.support.dashboards import FILES, WORKLOAD_BOARDS, Query, Variables, expand, load, queries, select_all
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
@@ -41,11 +41,11 @@ groups:
 """
 """An alert that fires at once."""
 
-QUERIES = tuple(queries())
+QUERIES = tuple(query for query in queries() if query.board not in WORKLOAD_BOARDS)
 
 COUNTS = tuple(query for query in QUERIES if query.expr.startswith(("sum(", "count(")))
 
-BOARDS = {board["title"]: board for board in map(load, FILES)}
+BOARDS = {board["title"]: board for board in map(load, FILES) if board["title"] not in WORKLOAD_BOARDS}
 
 
 @dataclass(frozen=True)

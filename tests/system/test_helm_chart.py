@@ -14,6 +14,7 @@ import yaml
 from tests.support.exporter import run
 from tests.support.helm import CHART, ROOT, VERSIONS, Manifest, helm, manifests, pods, render, template, validate
 from tests.support.real_tools import require_tool
+from tools.rules import FILES
 
 AGENTS = [{"name": "server-1", "address": "https://10.0.0.1:4646"}, {"address": "https://10.0.0.2:4646"}]
 FLEET: dict[str, Any] = {"config": {"agents": AGENTS}}
@@ -49,12 +50,18 @@ EVERYTHING: dict[str, Any] = {
     "service": {"type": "NodePort", "annotations": {"note": "1"}},
     "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}, "endpoint": {"interval": "15s"}},
     "prometheusRule": {"enabled": True, "labels": {"release": "prometheus"}},
+    "scrapeConfig": {
+        "enabled": True,
+        "regions": ["eu", "US_1"],
+        "spec": {"scrapeInterval": "15s", "relabelings": [{"targetLabel": "team", "replacement": "a"}]},
+    },
     "dashboards": {"enabled": True, "annotations": {"grafana_folder": "Nomad"}},
     "networkPolicy": {"enabled": True},
 }
 
-[ALERTS_OF_README] = map(
-    yaml.safe_load, re.findall(r"```yaml\n(prometheusRule:.*?)```", (CHART / "README.md").read_text(), re.S)
+SCRAPE_OF_README, ALERTS_OF_README = map(
+    yaml.safe_load,
+    re.findall(r"```yaml\n((?:scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
 
 MATRIX: dict[str, dict[str, Any]] = {
@@ -63,6 +70,7 @@ MATRIX: dict[str, dict[str, Any]] = {
     "configuration in a Secret": {"configSecret": "nomad-exporter"},
     "PodMonitor": {**FLEET, "podMonitor": {"enabled": True, "endpoint": {"scrapeTimeout": "5s"}}},
     "other name": {**FLEET, "fullnameOverride": "monitor"},
+    "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
     "alerts of the README": {**FLEET, **ALERTS_OF_README},
 }
 
@@ -170,12 +178,32 @@ def test_rules_and_dashboards_are_those_of_the_project() -> None:
     found = render(EVERYTHING)
     boards = found.get("ConfigMapList", {"items": []})["items"]
 
-    assert found["PrometheusRule"]["spec"] == yaml.safe_load((ROOT / "prometheus/nomad.rules.yml").read_text())
+    assert found["PrometheusRule"]["spec"] == {
+        "groups": [group for file in FILES for group in yaml.safe_load(file.read_text())["groups"]]
+    }
     assert {name: json.loads(text) for board in boards for name, text in board["data"].items()} == {
         path.name: json.loads(path.read_text()) for path in ROOT.glob("grafana/*.json")
     }
     # kubectl apply refuses larger objects, because it also stores them in an annotation.
     assert all(len(json.dumps(item)) < 256 * 1024 for item in (found["PrometheusRule"], *boards))
+
+
+def test_each_role_of_each_region_is_scraped_with_the_name_in_its_certificate():
+    found = render(EVERYTHING)
+    service = "http://{name}.{namespace}.svc:9441".format(**found["Service"]["metadata"])
+    specs = [item["spec"] for item in found["List"]["items"]]
+
+    assert [(each["httpSDConfigs"], each["relabelings"][0]["regex"], each["tlsConfig"]) for each in specs] == [
+        ([{"url": f"{service}/sd?role={role}"}], region, {"serverName": f"{role}.{region}.nomad"})
+        for region in ("eu", "US_1")
+        for role in ("server", "client")
+    ]
+
+
+def test_token_for_all_agents_is_refused():
+    values = {**FLEET, "scrapeConfig": {"enabled": True, "spec": {"authorization": {"credentials": {"key": "token"}}}}}
+
+    assert "Prometheus would send it to every agent" in template("helm4", values).stderr
 
 
 WIKI = "https://wiki.example.org/$1"

@@ -23,7 +23,7 @@ from tests.support.real_tools import require_tool
 
 PAGE = (Path(__file__).parents[2] / "docs/prometheus.md").read_text()
 QUERIES = re.findall(r"```promql\n(.+?)```", PAGE, re.DOTALL)
-STATIC, NOMAD, _ = re.findall(r"```yaml\n(scrape_configs:.+?)```", PAGE, re.DOTALL)
+STATIC, NOMAD, *_ = re.findall(r"```yaml\n(scrape_configs:.+?)```", PAGE, re.DOTALL)
 (DROP,) = re.findall(r"```yaml\n(    metric_relabel_configs:.+?)```", PAGE, re.DOTALL)
 
 

@@ -58,7 +58,7 @@ class Board:
     """A dashboard, of one cluster if ``is_single``.
 
     ``role`` adds a variable with the agents of this role, which limits all queries about agents; ``has_runbooks`` adds
-    the variable ``RUNBOOKS``.
+    the variable ``RUNBOOKS``, and ``has_jobs`` those for Nomad's namespaces and jobs.
     """
 
     name: str
@@ -70,6 +70,7 @@ class Board:
     role: str = ""
     is_single: bool = False
     has_runbooks: bool = False
+    has_jobs: bool = False
 
     @property
     def uid(self) -> str:
@@ -172,6 +173,11 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
     if board.role:
         agents = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{board.role}.*"}}'
         yield _with_all(_variable("agent", board.role.capitalize(), select(agents, by_agent=False)))
+    if board.has_jobs:
+        namespaces = select("nomad:job_allocations:count", by_agent=False)
+        jobs = select('nomad:job_allocations:count{nomad_namespace=~"$nomad_namespace"}', by_agent=False)
+        yield _with_all(_variable("nomad_namespace", "Namespace", namespaces), ".*")
+        yield _with_all(_variable("nomad_job", "Nomad job", jobs), ".*")
     if board.has_runbooks:
         exporters = f"nomad_exporter_build_info{{{', '.join(TARGET)}}}"
         addresses = f'label_replace({exporters}, "{RUNBOOKS}", "http://$1/runbooks", "instance", "(.+)")'

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from tools.dashboards.board import Board, Row
+from tools.dashboards.board import Board, Row, link
 from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeline, timeseries
-from tools.dashboards.queries import AGENT, READY_REASON, VERSION
+from tools.dashboards.queries import AGENT, HIGHEST, READY_REASON, VERSION
 from tools.dashboards.shared import LEADER_CHANGES, NO_CLIENT, RESTARTS
 from tools.dashboards.states import AGENT_STATES, Color, worst_agent_state
-
-HIGHEST = 20
-"""Clients in one graph: more lines are not readable."""
 
 
 def highest(metric: str, expr: str = "") -> dict[str, str]:
@@ -78,6 +75,7 @@ NOW = Row(
                 Column("Allocations", f"max by ({AGENT}) (nomad_agent_client_num_allocations)"),
             ],
             sort="Heartbeat",
+            links={"Client": {"Show its workload": link("node", nomad_cluster="Cluster", agent="Client")}},
             no_data=NO_CLIENT,
             height=10,
         ),

@@ -25,7 +25,7 @@ from tools.dashboards.states import CLUSTER_STATES, Color, States, current_state
 BY_URGENCY: States = {status: CLUSTER_STATES[status] for status in reversed(ClusterStatus)}
 """The states of clusters in the order in which they need attention."""
 
-FIRING = """max by (alertname, severity, nomad_cluster, nomad_region, agent, instance) (label_replace(
+FIRING = """max by (alertname, severity, nomad_cluster, nomad_region, agent, nomad_job, instance) (label_replace(
   ALERTS_FOR_STATE{alertname=~"Nomad.+", nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region"}
   and ignoring (alertstate) ALERTS{alertstate="firing"},
   "agent", "$1", "member", "(.+)"
@@ -82,7 +82,7 @@ CLUSTERS = Row(
     [
         table(
             "Clusters, the worst first",
-            "The name of a cluster links to its dashboard. Nodes that were drained do not count as down.",
+            "The name of a cluster links to its dashboard and its jobs. Nodes that were drained do not count as down.",
             {"nomad_cluster": "Cluster", "nomad_region": "Region", "agent": "Leader"},
             [
                 Column("State", current_state("nomad_cluster_state", BY_URGENCY, CLUSTER), states=BY_URGENCY),
@@ -97,7 +97,12 @@ CLUSTERS = Row(
                 ),
             ],
             sort="State",
-            links={"Cluster": {"Show the cluster": link("cluster", nomad_cluster="Cluster", nomad_region="Region")}},
+            links={
+                "Cluster": {
+                    "Show the cluster": link("cluster", nomad_cluster="Cluster", nomad_region="Region"),
+                    "Show its jobs": link("jobs", nomad_cluster="Cluster", nomad_region="Region"),
+                }
+            },
         ),
         table(
             "Firing alerts",
@@ -108,6 +113,7 @@ CLUSTERS = Row(
                 "nomad_cluster": "Cluster",
                 "nomad_region": "Region",
                 "agent": "Agent",
+                "nomad_job": "Job",
                 "instance": "Exporter",
             },
             [Column("Active since", FIRING, unit=units.DateTimeFromNow)],

@@ -11,11 +11,13 @@ from tools.dashboards.client import CLIENT
 from tools.dashboards.cluster import CLUSTER_BOARD
 from tools.dashboards.exporter import EXPORTER
 from tools.dashboards.fleet import FLEET
+from tools.dashboards.jobs import JOBS
+from tools.dashboards.node import NODE
 from tools.dashboards.server import SERVER
 
 FOLDER = Path(__file__).parents[2] / "grafana"
 
-BOARDS = (FLEET, CLUSTER_BOARD, SERVER, CLIENT, EXPORTER)
+BOARDS = (FLEET, CLUSTER_BOARD, SERVER, CLIENT, JOBS, NODE, EXPORTER)
 
 
 def files() -> Mapping[Path, Board]:

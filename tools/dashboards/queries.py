@@ -14,6 +14,10 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 
 CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
+JOB = f"{CLUSTER}, nomad_namespace, nomad_job"
+
+HIGHEST = 20
+"""Lines in one graph: more are not readable."""
 
 OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
@@ -33,8 +37,12 @@ TARGET = ('job=~"$job"', 'instance=~"$instance"')
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 _CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
 _SELECTED_AGENT = (*CLUSTER_NAME, 'agent=~"$agent"')
+_SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
+"""Excludes what another scrape configuration collects from the same agents."""
 
-_SELECTOR = re.compile(r"\b(nomad_(?:agent|cluster|exporter|node)_\w+|process_\w+|scrape_\w+|up)\b(?:\{([^}]*)\})?")
+_SELECTOR = re.compile(
+    r"\b(nomad_(?:agent|cluster|exporter|node|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b(?:\{([^}]*)\})?"
+)
 
 _OF_TARGETS = frozenset(
     {
@@ -51,7 +59,7 @@ _NAMES = frozenset({family.name for table in CATALOGUE for family in table})
 def select(expr: str, *, by_agent: bool) -> str:
     """Return ``expr`` with the matchers of the variables in each selector.
 
-    ``by_agent`` is whether the dashboard has the variable ``agent``. Raises KeyError if a metric does not exist.
+    ``by_agent`` is whether the dashboard has the variable ``agent``. Raises KeyError if the exporter lacks a metric.
     """
 
     def add_matchers(found: re.Match[str]) -> str:
@@ -64,6 +72,9 @@ def select(expr: str, *, by_agent: bool) -> str:
 def _matchers(name: str, by_agent: bool) -> tuple[str, ...]:
     if name in _OF_TARGETS:
         return TARGET
+    if name.startswith(("nomad_nomad_", "nomad_client_", "nomad:")):
+        # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
+        return (*_SCRAPED_CLUSTER, 'agent=~"$agent"') if by_agent else _SCRAPED_CLUSTER
     if name not in _NAMES:
         raise KeyError(name)
     if name.startswith(("nomad_cluster_", "nomad_node_")):
@@ -74,6 +85,12 @@ def _matchers(name: str, by_agent: bool) -> tuple[str, ...]:
 def single(expr: str, by: str = AGENT) -> str:
     """Return one series for each agent, or for other labels ``by``, also if exporters disagree about the others."""
     return f"topk by ({by}) (1, {expr})"
+
+
+def with_job(expr: str) -> str:
+    """Return Nomad's series with the labels of the rules; a periodic or dispatched job has the name of its parent."""
+    named = f'label_replace({expr},\n"nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?")'
+    return f'label_replace({named}, "nomad_namespace", "$1", "namespace", "(.+)")'
 
 
 def verdict_reason(verdict: str, preferred: str) -> str:

@@ -10,7 +10,7 @@ from nomad_exporter.polling.replication import QUEUE_CAPACITY
 from nomad_exporter.verdicts.verdict import Thresholds
 from tools.dashboards.board import Annotation, link
 from tools.dashboards.panels import BELOW, Column, table, timeline, timeseries
-from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single
+from tools.dashboards.queries import AGENT, CLUSTER, JOB, OF_REGION, single, with_job
 from tools.dashboards.states import CLUSTER_STATES, Color, worst_state
 
 LEADER_CHANGES = Annotation("Leader changed", "leader", "nomad_cluster", Color.LEADER)
@@ -30,12 +30,25 @@ AGENT_LINKS = {
     }
 }
 
+JOB_LINKS = {
+    "Cluster": {"Show the cluster": link("cluster", nomad_cluster="Cluster", nomad_region="Region")},
+    "Job": {"Show the job": link("jobs", nomad_cluster="Cluster", nomad_namespace="Namespace", nomad_job="Job")},
+}
+
+NODE_LINKS = {
+    "Node": {
+        "Show its workload": link("node", nomad_cluster="Cluster", agent="Node"),
+        "Show the client": link("client", nomad_cluster="Cluster", agent="Node"),
+    }
+}
+
 LEADER = single(f"max by ({CLUSTER}, agent) (nomad_cluster_leader_info)", by=CLUSTER)
 """The leader of each cluster, in the label ``agent``."""
 
 NO_SERVER = "No server is monitored, or none responds"
 NO_CLIENT = "No client is monitored, or none responds"
 NO_VOTERS = "Not known: no server has reported its Raft configuration"
+NO_RULES = "No data: Prometheus needs nomad-workloads.rules.yml and the telemetry of the agents (docs/prometheus.md)"
 
 
 def agents_not_ready(role: str) -> str:
@@ -119,4 +132,53 @@ def not_ready_table(width: int) -> Builder[Panel]:
         links=AGENT_LINKS,
         no_data="No agent is reported as not ready",
         width=width,
+    )
+
+
+# Tasks, by Nomad's own telemetry.
+
+JOB_LABELS = {"nomad_cluster": "Cluster", "nomad_region": "Region", "nomad_namespace": "Namespace", "nomad_job": "Job"}
+
+_TASK = f"{JOB}, task, agent, alloc_id"
+_TASK_LABELS = {**JOB_LABELS, "task": "Task", "agent": "Node", "alloc_id": "Allocation"}
+_TASK_LINKS = {**NODE_LINKS, **JOB_LINKS}
+_TASK_ROWS = 200
+
+
+def tasks_table(matchers: str = "") -> Builder[Panel]:
+    """Return a table of what running tasks use; ``matchers`` select among Nomad's series."""
+
+    def of_tasks(name: str) -> str:
+        return f"max by ({_TASK}) ({with_job(f'nomad_client_allocs_{name}{{{matchers}}}')})"
+
+    # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
+    largest = f"topk({_TASK_ROWS}, {of_tasks('memory_rss')} > 0\nor {of_tasks('memory_usage')} > 0)"
+    return table(
+        "Tasks, the largest first",
+        f"The {_TASK_ROWS} tasks that use most memory. A task stays here for a minute after it has ended.",
+        _TASK_LABELS,
+        [
+            Column("Memory used", largest, units.BytesIEC),
+            Column("Memory allocated", f"{of_tasks('memory_allocated')}\nand {largest}", units.BytesIEC),
+            Column("CPU used", f"1e6 * {of_tasks('cpu_total_ticks')}\nand {largest}", units.Hertz),
+            Column("CPU allocated", f"1e6 * {of_tasks('cpu_allocated')}\nand {largest}", units.Hertz),
+        ],
+        sort="Memory used",
+        links=_TASK_LINKS,
+        no_data="No task runs, or publish_allocation_metrics is off (docs/prometheus.md)",
+        height=10,
+    )
+
+
+def restarts_table(matchers: str = "") -> Builder[Panel]:
+    """Return a table of the tasks that restarted; ``matchers`` select among the series of the rules."""
+    restarts = f"sum by ({_TASK}) (sum_over_time(nomad:task_restarts:increase{{{matchers}}}[$__range]))"
+    return table(
+        "Restarts of tasks",
+        f"The {_TASK_ROWS} tasks with the most restarts in the selected time. `nomad alloc status` has the cause.",
+        _TASK_LABELS,
+        [Column("Restarts", f"topk({_TASK_ROWS}, {restarts})")],
+        sort="Restarts",
+        links=_TASK_LINKS,
+        no_data="No task has restarted, or Prometheus does not have nomad-workloads.rules.yml",
     )

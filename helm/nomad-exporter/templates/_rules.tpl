@@ -2,6 +2,8 @@
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
 {{- $rules := .Files.Get "files/nomad.rules.yml" | fromYaml -}}
+{{- $workloads := .Files.Get "files/nomad-workloads.rules.yml" | fromYaml -}}
+{{- $_ := set $rules "groups" (concat $rules.groups $workloads.groups) -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $values.alerts) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}

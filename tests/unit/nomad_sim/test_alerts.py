@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, production_rules, speed, speed_up
+from nomad_sim.alerts import MAX_SECONDS, MAX_SPEED, RULE_FILES, production_rules, speed, speed_up
 from nomad_sim.incidents.catalogue import INCIDENTS
 from tests.support.rule_cases import HOLDS
 from tools.rules import load_alerts
@@ -26,11 +26,12 @@ def test_only_durations_are_divided() -> None:
 
 
 def test_every_duration_of_the_rules_is_divided() -> None:
-    faster = speed_up(production_rules(), 10)
+    faster = speed_up("".join(map(production_rules, RULE_FILES)), 10)
 
     assert re.findall(r"\[\w+\]|for: \w+$", faster, re.MULTILINE) == re.findall(
         r"\[\d+ms\]|for: \d+ms$", faster, re.MULTILINE
     )
+    assert re.findall(r"offset \d+[smhd]\b", re.sub("#.*", "", faster)) == []
     assert faster.count("ms") > len(load_alerts())
 
 

@@ -48,6 +48,9 @@ def test_fault_is_refused_in_wrong_state(prepared: list[str], fault: str, messag
 def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
     files = certificates.make_certificates(tmp_path, ["127.0.0.1"], ["global"], datetime.now(UTC))
     order = [
+        "run-big-job",
+        "run-crashing-job",
+        "purge-jobs",
         "partition",
         "destabilize",
         "heal",

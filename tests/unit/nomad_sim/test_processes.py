@@ -61,10 +61,12 @@ def test_credentials_are_passed_as_files(tmp_path: Path) -> None:
     assert "ca_file" not in file.read_text()
 
 
-def test_prometheus_scrapes_exporter(tmp_path: Path) -> None:
-    program = processes.prometheus_program(OPTIONS, tmp_path)
+def test_prometheus_scrapes_exporter_and_agents_without_a_token(tmp_path: Path) -> None:
+    program = processes.prometheus_program(OPTIONS, processes.Credentials("secret", "ca.pem"), tmp_path)
+    config = (tmp_path / "prometheus.yml").read_text()
 
-    assert '"127.0.0.1:9441"' in (tmp_path / "prometheus.yml").read_text()
+    assert all(text in config for text in ('"127.0.0.1:9441"', '"http://127.0.0.1:9441/sd"', '"ca_file": "ca.pem"'))
+    assert "secret" not in config
     assert f"--storage.tsdb.path={tmp_path / 'prometheus'}" in program.command
 
 

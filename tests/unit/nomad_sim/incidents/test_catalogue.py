@@ -41,6 +41,8 @@ EXPECTED_NAMES = [
     "state-machine-hung",
     "acl-off",
     "second-cluster",
+    "job-does-not-fit",
+    "task-crashes",
 ]
 
 UNPREDICTABLE = {"nomad_agent_leader_losses_total", "nomad_agent_last_change_timestamp_seconds"}

@@ -1,0 +1,43 @@
+{{- with .Values.scrapeConfig }}
+{{- if .enabled }}
+{{- $values := . }}
+{{- range $key, $_ := pick .spec "authorization" "basicAuth" "oauth2" }}
+{{- fail (printf "scrapeConfig.spec.%s: Nomad asks for no token there, and Prometheus would send it to every agent" $key) }}
+{{- end }}
+{{- range $key, $_ := pick .spec "httpSDConfigs" "tlsConfig" }}
+{{- fail (printf "scrapeConfig.spec.%s: the chart sets this field; TLS belongs in scrapeConfig.tlsConfig" $key) }}
+{{- end }}
+{{- $exporter := printf "http://%s.%s.svc:9441" (include "nomad-exporter.fullname" $) $.Release.Namespace }}
+{{- /* One for each name in a certificate. */}}
+apiVersion: v1
+kind: List
+items:
+{{- range $region := .regions }}
+{{- range $role := list "server" "client" }}
+  - apiVersion: monitoring.coreos.com/v1alpha1
+    kind: ScrapeConfig
+    metadata:
+      {{- $suffix := regexReplaceAll "[^a-z0-9]" (printf "-%s-%ss" $region $role | lower) "-" }}
+      {{- include "nomad-exporter.metadata" (list $ $suffix $values.labels) | nindent 6 }}
+    spec:
+      httpSDConfigs:
+        - url: {{ printf "%s/sd?role=%s" $exporter $role | quote }}
+      tlsConfig:
+        {{- merge (deepCopy $values.tlsConfig) (dict "serverName" (printf "%s.%s.nomad" $role $region)) | toYaml | nindent 8 }}
+      relabelings:
+        {{- if gt (len $values.regions) 1 }}
+        - {sourceLabels: [__meta_nomad_region], regex: {{ regexQuoteMeta $region | quote }}, action: keep}
+        {{- end }}
+        - {sourceLabels: [__meta_nomad_agent], targetLabel: agent}
+        - {sourceLabels: [__meta_nomad_cluster], targetLabel: nomad_cluster}
+        - {sourceLabels: [__meta_nomad_region], targetLabel: nomad_region}
+        {{- with $values.spec.relabelings }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with omit $values.spec "relabelings" }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}

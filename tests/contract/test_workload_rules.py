@@ -1,0 +1,241 @@
+"""The rules for Nomad's own telemetry on a real promtool, with the series of real agents."""
+
+import re
+
+import pytest
+
+from tests.support.profiles import share
+from tests.support.rule_tests import START, RuleTest, alert_texts, begun, changed, ended, interrupted
+from tests.support.telemetry import METRIC, NOT_RECORDED, recorded_labels, scraped
+from tools.rules import WORKLOAD_RULES, load_alerts
+
+pytestmark = pytest.mark.timeout(600)
+
+LONG = 120
+"""Minutes: to the end of any test."""
+
+GONE = [("stale", 0)]
+
+QUEUED, PENDING, FAILING, RESTARTING, WAITING, MEMORY, DISK, MISSING = (
+    {(f"Nomad{name}", "warning"): 1}
+    for name in (
+        *("AllocationsQueued", "AllocationsPending", "AllocationsFailing", "TaskRestarting", "EvaluationsWaiting"),
+        *("NodeMemoryLow", "NodeDiskLow", "TelemetryMissing"),
+    )
+)
+LOST = {("NomadAllocationsLost", "info"): 1}
+
+
+def only(series, pattern):
+    return {key: values for key, values in series.items() if re.search(pattern, key)}
+
+
+def without(series, pattern):
+    return {key: values for key, values in series.items() if not re.search(pattern, key)}
+
+
+def renamed(series, old, new):
+    return {key.replace(old, new): values for key, values in series.items()}
+
+
+def lasting(recording, agent):
+    """Return the series of an agent that stays as it was recorded, without the families of other subjects."""
+    subjects = "^up|_job_|heartbeat_active|broker_(total|eval)|uptime|host_(memory|disk)|allocs_(restart|failed)"
+    return {key: [(value, LONG)] for key, value in only(scraped(recording, agent), subjects).items()}
+
+
+RECORDED = lasting("workloads/leader", "s1") | lasting("workloads/follower", "s2") | lasting("workloads/client", "c1")
+RECORDED['nomad_agent_up{job="nomad",instance="e1",nomad_cluster="prod",agent="c1"}'] = [(1, LONG)]
+
+CALM = without(RECORDED, "too-big|crashes")
+"""The job web runs three allocations; it has lost one before. The batch job report has ended well."""
+
+
+def steps(*values, every=1):
+    """Return each value for some minutes, and the last one to the end."""
+    return [*((value, every) for value in values), (values[-1], LONG)]
+
+
+def web(**statuses):
+    """Return the calm cluster in which the summary of the job web changes."""
+    return changed(CALM, *((f"summary_{status}.*web", values) for status, values in statuses.items()))
+
+
+def submitted(job, at=START, **statuses):
+    """Return the summary of a job that is submitted at a minute."""
+    return {
+        key: [(None, at), *values]
+        for status, values in statuses.items()
+        for key in renamed(only(CALM, f"summary_{status}.*report"), "report", job)
+    }
+
+
+def counter(values, name="restart", allocation=""):
+    """Return a counter of a task of the job web."""
+    [key] = renamed(only(RECORDED, "allocs_restart"), 'alloc_id="', f'alloc_id="{allocation}')
+    return {key.replace("restart", name).replace("crashes", "web"): [(None, START), *values]}
+
+
+def merged(parts):
+    return CALM | {key: values for part in parts for key, values in part.items()}
+
+
+def with_new_leader(series, at, after=0):
+    """Return the series if s1 steps down at a minute, keeps its summary for another, and s3 leads ``after`` minutes."""
+    former = changed(ended(series, at + 1, "_job_|eval_waiting"), ("heartbeat_active.*s1", steps(0)), start=at)
+    return former | begun(renamed(only(series, '"s1"'), '"s1', '"s3'), at + after)
+
+
+def case(name, series, firing):
+    return RuleTest(name, series, firing, WORKLOAD_RULES)
+
+
+def always(firing, first=1, last=40):
+    return dict.fromkeys(range(first, last + 1), firing)
+
+
+TOO_BIG = CALM | begun(only(RECORDED, "too-big"), START)
+CRASHED = CALM | begun(only(RECORDED, "crashes"), START)
+LOOP = web(starting=steps(1)) | counter(steps(*range(2, 80, 3)))
+WEB_WAITS = renamed(only(RECORDED, "eval_waiting"), "crashes", "web")
+
+FAULTS = {
+    "job does not fit": (TOO_BIG, 20, QUEUED),
+    "runs of a periodic job do not fit": (
+        merged(submitted(f"cron/periodic-{at}", at, queued=steps(1)) for at in (5, 6, 7)),
+        20,
+        QUEUED,
+    ),
+    "allocations do not start": (web(running=steps(0), starting=steps(3)), 20, PENDING),
+    "system job fails on most nodes": (web(running=steps(1), failed=steps(2)), 15, FAILING),
+    "next run of a failed periodic job begins": (
+        CALM | submitted("cron/periodic-1", failed=steps(1)) | submitted("cron/periodic-2", 8, running=steps(1)),
+        15,
+        FAILING,
+    ),
+    "job crashes": (CRASHED, 15, FAILING),
+    "batch job fails before its first scrape": (CALM | submitted("batch", failed=steps(2)), 15, FAILING),
+    "update crashes": (web(complete=steps(4), running=steps(0), failed=steps(0, 3)), 16, FAILING),
+    "one allocation of three waits": (web(running=steps(2), failed=steps(1)) | WEB_WAITS, 15, FAILING),
+    "replacements fail at once": (web(failed=steps(*range(1, 20), every=3)), 15, FAILING),
+    "task restarts without a pause": (LOOP, 11, RESTARTING),
+    "counter expires between restarts": (CALM | counter([(1, 1), *GONE, (None, 2)] * 9), 22, RESTARTING),
+    "evaluations wait": (changed(CALM, ("total_ready.*s1", steps(40))), 15, WAITING),
+    "memory is full": (changed(CALM, ("memory_available.*ready", steps(1000))), 15, MEMORY),
+    "disk is full": (changed(CALM, ("used_percent.*ready", steps(95))), 15, DISK),
+    "inodes run out": (changed(CALM, ("inodes_percent.*ready", steps(95))), 15, DISK),
+}
+"""Series, the minute from which an alert fires, and that alert."""
+
+
+def with_failed_scrape(series, at):
+    return interrupted(series, at) | changed(only(series, "^up"), ("^up", steps(0, 1)), start=at)
+
+
+def situations(name, series, fires, firing):
+    on_time = {fires - 1: {}, **always(firing, fires)}
+    yield case(name, series, on_time)
+    yield case(f"{name}, and a scrape fails", with_failed_scrape(series, fires - 3), on_time)
+    yield case(f"{name}, and the leader changes", with_new_leader(series, fires - 3), on_time)
+
+
+NOT_SCRAPED = changed(ended(CALM, START, "^nomad_client"), ("^up.*c1", steps(0)))
+
+HARMLESS = {
+    "calm cluster": CALM,
+    "batch job that ends well": CALM | submitted("batch", running=steps(1, 0), complete=steps(0, 1)),
+    "batch job that ends well at its third try": CALM
+    | submitted("batch", failed=steps(1, 2), running=steps(1, 0, every=20), complete=steps(0, 1, every=20))
+    | counter([(3, 1), *GONE]),
+    "stopped job": web(running=steps(0), complete=steps(4)),
+    "stopped job that failed once": web(failed=steps(1), running=steps(3, 3, 0), complete=steps(1, 1, 4)),
+    "stopped job that did not fit": CALM | submitted("big", queued=steps(1, 0, every=12)),
+    "canary": web(queued=steps(1, 0), running=steps(4, 3, every=25), complete=steps(1, 2, every=25)),
+    "canary that fails and is reverted": web(running=steps(6, 3), failed=steps(0, 3)),
+    "batch job that retries its last allocation": CALM
+    | submitted("batch", running=steps(9, 1), complete=steps(0, 8), failed=steps(0, 0, 1)),
+    "disconnected client after a repaired failure": web(failed=steps(1)) | begun(WEB_WAITS, 20),
+    "summary that lacks a job once": without(RECORDED, "too-big") | interrupted(only(RECORDED, "summary.*crashes"), 9),
+    "rolling update": web(
+        queued=steps(*[1, 0] * 15),
+        starting=steps(1, 0, every=30),
+        running=steps(*[2, 3] * 15),
+        complete=steps(*range(2, 32)),
+    ),
+    "drain": ended(web(queued=steps(2, 0), running=steps(1, 3), complete=steps(3)), 6, "^nomad_client")
+    | begun(renamed(only(CALM, "^nomad_client.*ready"), '"eligible', '"ineligible'), START),
+    "failure that Nomad repairs": web(failed=steps(3), running=steps(0, 3)) | ended(begun(WEB_WAITS, 5), 7),
+    "restart of a whole job": merged(counter([(None, at), (1, 1), *GONE], allocation=at) for at in range(20)),
+    "failed scrape after three restarts": with_failed_scrape(CALM | counter([(3, 3), *GONE]), 6),
+    "queue of dispatched jobs that moves": merged(
+        submitted(f"work/dispatch-{at}", at, queued=steps(1, 0, every=8)) for at in range(5, 40, 4)
+    ),
+    "start of Prometheus after old failures": begun(without(RECORDED, "too-big"), 10),
+    "change of the leader after old failures": with_new_leader(without(RECORDED, "too-big"), 10),
+    "time without a leader": with_new_leader(without(RECORDED, "too-big"), 5, after=20),
+    "old summary of a former leader": CALM | lasting("workloads-no-leader/candidate", "s0"),
+    "old series of a node": changed(CALM, ("available.*initializing", steps(1)), ("percent.*initializing", steps(99))),
+    "mounted image": CALM | renamed(changed(only(CALM, "used_percent"), ("", steps(100))), "vda", "loop0"),
+    "agent that is down": changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
+}
+
+COURSES = [
+    case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
+    case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
+    case("loss is no recovery", web(failed=steps(2), running=steps(1, 0), lost=steps(1, 2)), {30: FAILING}),
+    case("running agent is not scraped", NOT_SCRAPED, {14: {}, 15: MISSING}),
+    case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
+    case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
+    case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
+    case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
+    case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
+    case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
+    case("stopped task ends", LOOP | counter([(None, 15), (1, 1), *GONE], "complete"), {19: RESTARTING, 20: {}}),
+    case(
+        "next run of a periodic job ends it",
+        CALM | submitted("cron/periodic-1", failed=steps(1)) | submitted("cron/periodic-2", 20, complete=steps(1)),
+        {19: FAILING, 26: {}},
+    ),
+]
+
+ALL = [
+    *(each for name, fault in FAULTS.items() for each in situations(name, *fault)),
+    *(case(f"{name} raises nothing", series, always({})) for name, series in HARMLESS.items()),
+    *COURSES,
+]
+
+TESTS = {test.name: test for test in share(ALL)}
+
+
+@pytest.mark.parametrize("name", TESTS)
+def test_alert(complaints, name):
+    assert complaints.get(name, []) == []
+
+
+def test_every_alert_has_a_case():
+    fired = {alert for test in ALL for firing in test.firing.values() for alert in firing}
+
+    assert fired == {(alert["alert"], alert["labels"]["severity"]) for alert in load_alerts([WORKLOAD_RULES])}
+
+
+def test_rules_use_only_what_nomad_exports():
+    assert set(METRIC.findall(WORKLOAD_RULES.read_text())) - NOT_RECORDED <= recorded_labels().keys()
+
+
+NO_CPU = ("job_cpu", steps(0))
+
+
+@pytest.mark.parametrize(
+    ("series", "beginning"),
+    [
+        (TOO_BIG, "CPU is lacking: they need 500000 MHz. Allocations"),
+        (renamed(TOO_BIG, "too-big", r"c++(\"\\E/periodic-1"), "CPU is lacking: they need 500000 MHz. Allocations"),
+        (changed(TOO_BIG, NO_CPU, ("job_memory", steps(4096))), "Memory is lacking: they need 4096 MiB. Allocations"),
+        (changed(TOO_BIG, NO_CPU), "Allocations that already run"),
+    ],
+    ids=["cpu", "odd name", "memory", "constraint"],
+)
+def test_queued_job_names_what_is_lacking(series, beginning, tmp_path):
+    texts = alert_texts(series, "NomadAllocationsQueued", 20, tmp_path, WORKLOAD_RULES)
+
+    assert texts["description"].startswith(beginning)

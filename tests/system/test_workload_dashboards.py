@@ -1,0 +1,73 @@
+"""The dashboards Jobs and Node on the demo's own Prometheus, while one job does not fit and another one crashes."""
+
+import time
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+from tests.support.dashboards import FILES, WORKLOAD_BOARDS, expand, load, queries, select_all
+from tests.support.demo import running_demo
+from tests.support.exporter import send
+from tests.support.prometheus import Prometheus
+from tests.support.real_tools import require_tool
+from tests.support.waiting import PATIENCE, eventually, eventually_equal
+
+pytestmark = [pytest.mark.alone, pytest.mark.timeout(300)]
+
+QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
+
+
+@pytest.fixture(scope="module")
+def prometheus():
+    require_tool("prometheus")
+    with running_demo("--prometheus", "--pace", "3", "--tls", "--verify-https-client") as demo:
+        started = Prometheus(f"http://{urlsplit(demo.banner_value('Prometheus')).netloc}", Path(), 6)
+        eventually(lambda: started.query("nomad:job_allocations:count"), 3 * PATIENCE)
+        for fault in ("run-big-job", "run-crashing-job"):
+            assert send("POST", f"{demo.control}/s1.global/{fault}").ok
+        eventually(lambda: started.query("nomad:task_restarting:count"), 3 * PATIENCE)
+        yield started
+
+
+def expr(prometheus, title, **fixed):
+    [board] = [board for board in map(load, FILES) if board["title"] == QUERIES[title].board]
+    return expand(QUERIES[title].expr, select_all(board, prometheus, **fixed))
+
+
+@pytest.mark.parametrize("title", QUERIES)
+def test_query_returns_series_that_its_panel_can_show(prometheus, title):
+    def series():
+        return prometheus.series(expr(prometheus, title), time.time() - 120, time.time())
+
+    eventually(series)
+    query, found = QUERIES[title], series()
+    if query.columns:
+        assert all(labels.keys() == query.columns for labels in found)
+    else:
+        assert len({query.name(labels) for labels in found}) == len(found), "two lines have one name"
+
+
+@pytest.mark.parametrize(
+    ("title", "selected", "number"),
+    [
+        ("Jobs / Jobs without a place", {}, 1),
+        ("Jobs / Jobs without a place", {"nomad_job": "web"}, 0),
+        ("Jobs / Failing jobs", {}, 1),
+        ("Jobs / Failing jobs", {"nomad_job": "web|report"}, 0),
+        ("Jobs / Restarting tasks", {}, 1),
+        ("Jobs / Clusters with unknown jobs", {}, 0),
+        ("Node / Pending allocations", {}, 2),
+        ("Node / Restarting tasks", {}, 1),
+        ("Node / Nodes without telemetry", {}, 0),
+    ],
+    ids=str,
+)
+def test_first_row_counts_what_does_not_run(prometheus, title, selected, number):
+    eventually_equal(lambda: prometheus.query(expr(prometheus, f"Nomad / {title} / A", **selected)), [(number,)])
+
+
+def test_only_jobs_with_a_problem_need_attention(prometheus):
+    queued = expr(prometheus, "Nomad / Jobs / Jobs that need attention / B")
+
+    eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("crashes", 0), ("too-big", 1)])
