@@ -141,6 +141,12 @@ def situations(name, series, fires, firing):
 
 NOT_SCRAPED = changed(ended(CALM, START, "^nomad_client"), ("^up.*c1", steps(0)))
 
+LAST_RECORD = {
+    'nomad:job_allocations:count{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",'
+    'nomad_job="web",exported_job="web",task_group="main",status="lost"}': [(1, 1)]
+}
+"""What a Prometheus recorded before it was stopped."""
+
 HARMLESS = {
     "calm cluster": CALM,
     "batch job that ends well": CALM | submitted("batch", running=steps(1, 0), complete=steps(0, 1)),
@@ -171,6 +177,7 @@ HARMLESS = {
         submitted(f"work/dispatch-{at}", at, queued=steps(1, 0, every=8)) for at in range(5, 40, 4)
     ),
     "start of Prometheus after old failures": begun(without(RECORDED, "too-big"), 10),
+    "restart of Prometheus that takes four minutes": LAST_RECORD | begun(CALM, 4),
     "change of the leader after old failures": with_new_leader(without(RECORDED, "too-big"), 10),
     "time without a leader": with_new_leader(without(RECORDED, "too-big"), 5, after=20),
     "old summary of a former leader": CALM | lasting("workloads-no-leader/candidate", "s0"),
@@ -182,6 +189,7 @@ HARMLESS = {
 COURSES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
     case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
+    case("second failure is no recovery", web(running=steps(1), failed=steps(2, 4, every=15)), {40: FAILING}),
     case("loss is no recovery", web(failed=steps(2), running=steps(1, 0), lost=steps(1, 2)), {30: FAILING}),
     case("running agent is not scraped", NOT_SCRAPED, {14: {}, 15: MISSING}),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),

@@ -6,6 +6,7 @@
 # Thresholds, beside the `for` of each alert:
 #   offset 10m  NomadAllocationsQueued, nomad:job_pending:count: the default progress_deadline of a deployment.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
+#   / 2         nomad:job_failing:count: a group that keeps half of its allocations has recovered.
 #   4 in 1h     nomad:task_restarting:count: the default restart policies allow 2 restarts, and 3 for a batch job.
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
@@ -46,13 +47,14 @@ groups:
             unless on (nomad_cluster, nomad_region) nomad:telemetry_leader:info
 
       # Allocations that ended since the evaluation before. The summary counts over the whole life of a job, so what it
-      # has at the first look at a cluster is history. The first summary of a new leader may lack jobs, hence the range.
+      # has at the first look at a cluster is history. The first summary of a new leader may lack jobs, hence the range,
+      # which must cover the lookback delta of Prometheus.
       - record: nomad:job_allocations:increase
         expr: |
           sum without (exported_job) (
             (
               nomad:job_allocations:count{status=~"complete|failed|lost"}
-              - last_over_time(nomad:job_allocations:count{status=~"complete|failed|lost"}[3m] offset 1s)
+              - last_over_time(nomad:job_allocations:count{status=~"complete|failed|lost"}[5m] offset 1s)
               or nomad:job_allocations:count{status=~"complete|failed|lost"}
                 and on (nomad_cluster, nomad_region) nomad:job_allocations:count offset 1s
             ) > 0
@@ -64,12 +66,13 @@ groups:
           0 * group without (status) (nomad:job_allocations:increase{status="complete"})
           or group without (status) (nomad:job_allocations:increase{status="failed"})
 
-      # Nomad does not export how many allocations should run. What ran before a failure comes closest; 0 if some
-      # have just completed, because fewer may be wanted now.
+      # Nomad does not export how many allocations should run. What ran before the first failure comes closest; 0 if
+      # some have just completed, because fewer may be wanted now.
       - record: nomad:job_running:before_failure
         expr: |
           max_over_time(nomad:job_allocations:count{status="running"}[5m])
           * ignoring (exported_job, status) group_left () (min_over_time(nomad:job_failed:bool[5m]) and nomad:job_failed:bool == 1)
+          unless ignoring (exported_job, status) nomad:job_failing:count offset 1s
 
       # The recent failures of task groups that have not recovered.
       - record: nomad:job_failing:count
