@@ -107,7 +107,6 @@ class IncidentCheck:
     calm: bool = True
     unstable: bool = False
     failures: dict[str, float] = field(default_factory=dict)
-    disagreeing: set[tuple[str, str]] = field(default_factory=set)
     phases: set[str] = field(default_factory=set)
     pause: threading.Event = field(default_factory=threading.Event)
 
@@ -204,14 +203,9 @@ class IncidentCheck:
 
     def check_metrics(self, scraped: Scrape) -> None:
         """Check that each verdict agrees with its metric, before or after the request."""
-        disagreeing = {
-            (agent, question)
-            for (agent, question), verdict in scraped.verdicts.items()
-            if all(each.value(QUESTIONS[question], agent=agent) != (verdict.status == 200) for each in scraped.pages)
-        }
-        # Two polls between the pages can change a verdict and change it back, but not at two scrapes in a row.
-        assert not disagreeing & self.disagreeing, f"the metrics of {disagreeing} contradict {scraped.verdicts}"
-        self.disagreeing = disagreeing
+        for (agent, question), verdict in scraped.verdicts.items():
+            values = {each.value(QUESTIONS[question], agent=agent) for each in scraped.pages}
+            assert float(verdict.status == 200) in values, f"{agent}: {question} is {verdict}, but the metric {values}"
 
     def check_liveness(self, scraped: Scrape) -> None:
         """Check that a running agent that was live stays live."""

@@ -48,7 +48,7 @@ class Verdict:
 
 @dataclass(frozen=True)
 class Scrape:
-    """The verdicts of all agents, requested between two scrapes of the metrics.
+    """The verdicts of all agents, requested between two scrapes of the metrics, one of which shows the same state.
 
     ``began`` and ``ended`` are Unix times.
     """
