@@ -91,7 +91,7 @@ def _write(world: World) -> None:
 def _write_on(world: World, leader: str) -> None:
     """Change the allocations of a node; without an eligible one, or while writes wait, write only an evaluation."""
     region = world.agents[leader].setup.region
-    ready = [node for node in world.nodes[region].values() if node.status == nodes.READY and node.eligible]
+    ready = [node for node in world.nodes[region].values() if node.is_schedulable]
     if ready and world.server(leader).raft.has_answered_writes:
         _place_allocation(world, leader, region, world.rng.choice(ready))
     else:

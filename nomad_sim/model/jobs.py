@@ -26,5 +26,5 @@ class Job:
     purged: float = float("inf")
 
     def crashes(self, now: float, restart_delay: float) -> int:
-        """Return how often each of its tasks has crashed."""
-        return int((min(now, self.purged) - self.submitted) / restart_delay) if self.node else 0
+        """Return how often each task of a job with a node has crashed."""
+        return int((min(now, self.purged) - self.submitted) / restart_delay)

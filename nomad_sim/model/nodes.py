@@ -37,6 +37,11 @@ class Node:
     last_drain: Drain | None = None
 
     @property
+    def is_schedulable(self) -> bool:
+        """Return whether the node takes new allocations."""
+        return self.status == READY and self.eligible
+
+    @property
     def is_draining(self) -> bool:
         """Return whether the newest drain has not ended."""
         return self.last_drain is not None and self.last_drain.status == "draining"

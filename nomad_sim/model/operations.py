@@ -29,7 +29,7 @@ def run_job(world: World, region: str, name: str) -> None:
     """Submit a job, unless it is there already. Raises LookupError without a leader."""
     raft_loop.propose(world, _find_leader(world, region), 2)
     if not any((job.name, job.region) == (name, region) and job.purged > world.now for job in world.jobs):
-        eligible = (id_ for id_, node in world.nodes[region].items() if node.status == nodes.READY and node.eligible)
+        eligible = (id_ for id_, node in world.nodes[region].items() if node.is_schedulable)
         world.jobs += (Job(name, region, "" if name == TOO_BIG else next(eligible, ""), world.now),)
 
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from urllib.parse import urlsplit
 
 import requests
 
@@ -41,6 +42,10 @@ class Demo:
     @property
     def control(self) -> str:
         return self.banner_value("control page").rstrip("/")
+
+    @property
+    def prometheus(self) -> str:
+        return "{0.scheme}://{0.netloc}".format(urlsplit(self.banner_value("Prometheus")))
 
     @property
     def config_file(self) -> str:

@@ -6,7 +6,6 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import pytest
 
@@ -107,8 +106,7 @@ def play(incident: Incident, demo: Demo, prometheus: Prometheus) -> Sequence[Lab
 
 def play_group(flags: Sequence[str], incidents: Sequence[str]) -> Mapping[str, Sequence[Labels]]:
     with running_demo("--prometheus", "--pace", PACE, *flags) as demo:
-        url = "{0.scheme}://{0.netloc}".format(urlsplit(demo.banner_value("Prometheus")))
-        prometheus = Prometheus(url, Path(), 1)
+        prometheus = Prometheus(demo.prometheus, Path(), 1)
         return {name: play(INCIDENTS[name], demo, prometheus) for name in incidents}
 
 

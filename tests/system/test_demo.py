@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from urllib.parse import urlsplit
 
 import pytest
 import requests
@@ -22,7 +21,7 @@ def demo() -> Iterator[Demo]:
 
 def query(demo: Demo, expression: str) -> dict[str, float]:
     """Return the values of a query by the label ``agent``."""
-    base = "{0.scheme}://{0.netloc}".format(urlsplit(demo.banner_value("Prometheus")))
+    base = demo.prometheus
     response = requests.get(f"{base}/api/v1/query", params={"query": expression}, timeout=PATIENCE).json()
     return {row["metric"].get("agent", ""): float(row["value"][1]) for row in response["data"]["result"]}
 

@@ -2,13 +2,11 @@
 
 import time
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import pytest
 
 from tests.support.dashboards import FILES, WORKLOAD_BOARDS, expand, load, queries, select_all
 from tests.support.demo import running_demo
-from tests.support.exporter import send
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually, eventually_equal
@@ -22,10 +20,10 @@ QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARD
 def prometheus():
     require_tool("prometheus")
     with running_demo("--prometheus", "--pace", "3", "--tls", "--verify-https-client") as demo:
-        started = Prometheus(f"http://{urlsplit(demo.banner_value('Prometheus')).netloc}", Path(), 6)
+        started = Prometheus(demo.prometheus, Path(), 6)
         eventually(lambda: started.query("nomad:job_allocations:count"), 3 * PATIENCE)
         for fault in ("run-big-job", "run-crashing-job"):
-            assert send("POST", f"{demo.control}/s1.global/{fault}").ok
+            assert demo.do("s1.global", fault).ok
         eventually(lambda: started.query("nomad:task_restarting:count"), 3 * PATIENCE)
         yield started
 

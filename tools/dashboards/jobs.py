@@ -6,8 +6,16 @@ from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import Board, Row
 from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
-from tools.dashboards.queries import CLUSTER, HIGHEST, JOB, with_job
-from tools.dashboards.shared import JOB_LABELS, JOB_LINKS, LEADER_CHANGES, NO_RULES, restarts_table, tasks_table
+from tools.dashboards.queries import CLUSTER, HIGHEST, JOB, single, with_job
+from tools.dashboards.shared import (
+    JOB_LABELS,
+    JOB_LINKS,
+    LEADER_CHANGES,
+    NO_RULES,
+    restarting_tasks,
+    restarts_table,
+    tasks_table,
+)
 from tools.dashboards.states import Color
 
 NO_SUMMARY = "No data: there is no leader or no job, or Prometheus does not scrape the servers (docs/prometheus.md)"
@@ -16,7 +24,7 @@ SCRAPED = 'namespace=~"$nomad_namespace", exported_job=~"($nomad_job)(/(dispatch
 RECORDED = 'nomad_namespace=~"$nomad_namespace", nomad_job=~"$nomad_job"'
 """The matchers of the selected jobs, for Nomad's series and for those of the rules."""
 
-LEADER = f"topk by ({CLUSTER}) (1, nomad_nomad_heartbeat_active and nomad_nomad_job_status_running)"
+LEADER = single("nomad_nomad_heartbeat_active and nomad_nomad_job_status_running", by=CLUSTER)
 """The server whose job summary is current: a former leader serves its last one for a minute."""
 
 OR_NONE = "or 0 * group(nomad:telemetry_leader:info)"
@@ -78,13 +86,7 @@ NOW = Row(
             steps={BELOW: Color.GOOD, 1: Color.BAD},
             no_data=NO_RULES,
         ),
-        stat(
-            "Restarting tasks",
-            "Tasks that restart again and again without failing their allocation.",
-            f"count(nomad:task_restarting:count{{{RECORDED}}})\nor 0 * group(nomad:telemetry_client:info)",
-            steps=NONE_IS_GOOD,
-            no_data=NO_RULES,
-        ),
+        restarting_tasks(RECORDED),
         stat(
             "Running allocations",
             "Nomad does not export how many should run.",

@@ -6,8 +6,8 @@ from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import Board, Row
 from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
-from tools.dashboards.queries import AGENT, HIGHEST
-from tools.dashboards.shared import NO_RULES, NODE_LINKS, RESTARTS, restarts_table, tasks_table
+from tools.dashboards.queries import AGENT, HIGHEST, single
+from tools.dashboards.shared import NODE_LINKS, RESTARTS, restarting_tasks, restarts_table, tasks_table
 from tools.dashboards.states import Color
 
 NO_NODE = "No data: Prometheus does not scrape the clients, or publish_node_metrics is off (docs/prometheus.md)"
@@ -18,7 +18,7 @@ MEMORY_LIMIT, DISK_LIMIT = 0.95, 0.9
 
 def of_nodes(expr: str, aggregation: str = "max") -> str:
     """Return one value for each node, from its current series: those of its former status stay for a minute."""
-    current = f"and on ({AGENT}, node_status, node_scheduling_eligibility) topk by ({AGENT}) (1, nomad_client_uptime)"
+    current = f"and on ({AGENT}, node_status, node_scheduling_eligibility) {single('nomad_client_uptime')}"
     return f"{aggregation} by ({AGENT}) (({expr})\n{current})"
 
 
@@ -48,13 +48,7 @@ NOW = Row(
             steps=NONE_IS_GOOD,
             no_data=NO_NODE,
         ),
-        stat(
-            "Restarting tasks",
-            "Tasks that restart again and again without failing their allocation.",
-            "count(nomad:task_restarting:count) or 0 * group(nomad:telemetry_client:info)",
-            steps=NONE_IS_GOOD,
-            no_data=NO_RULES,
-        ),
+        restarting_tasks(),
         stat("Running allocations", "Allocations that run on the selected nodes.", f"sum({RUNNING})", no_data=NO_NODE),
         stat(
             "Fullest memory",

@@ -9,7 +9,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.polling.replication import QUEUE_CAPACITY
 from nomad_exporter.verdicts.verdict import Thresholds
 from tools.dashboards.board import Annotation, link
-from tools.dashboards.panels import BELOW, Column, table, timeline, timeseries
+from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeline, timeseries
 from tools.dashboards.queries import AGENT, CLUSTER, JOB, OF_REGION, single, with_job
 from tools.dashboards.states import CLUSTER_STATES, Color, worst_state
 
@@ -181,4 +181,15 @@ def restarts_table(matchers: str = "") -> Builder[Panel]:
         sort="Restarts",
         links=_TASK_LINKS,
         no_data="No task has restarted, or Prometheus does not have nomad-workloads.rules.yml",
+    )
+
+
+def restarting_tasks(matchers: str = "") -> Builder[Panel]:
+    """Return the number of tasks that keep restarting; ``matchers`` select among the series of the rules."""
+    return stat(
+        "Restarting tasks",
+        "Tasks that restart again and again without failing their allocation.",
+        f"count(nomad:task_restarting:count{{{matchers}}})\nor 0 * group(nomad:telemetry_client:info)",
+        steps=NONE_IS_GOOD,
+        no_data=NO_RULES,
     )
