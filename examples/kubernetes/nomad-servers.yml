@@ -187,11 +187,16 @@ spec:
           readinessProbe:
             httpGet: {path: /health/ready, port: 9441}
             timeoutSeconds: 5
-          # Off: a needless restart of a server costs more than a late one. The kubelet also counts refused connections,
-          # so an exporter in a crash loop would restart Nomad. If you switch the probe on, keep its 10 minutes: the
-          # exporter can be down for 5 between two starts.
+          # Off: a needless restart of a server costs more than a late one. Only the answer 503 counts; httpGet would also
+          # restart a healthy Nomad whose exporter is missing. No `timeout`, which would leave a zombie at each probe.
           #livenessProbe:
-          #  httpGet: {path: /health/live, port: 9441}
+          #  exec:
+          #    command:
+          #      - sh
+          #      - -c
+          #      - |
+          #        url=http://127.0.0.1:9441/health/live
+          #        ! { wget -q -O /dev/null "$url" & sleep 2; kill $!; wait; } 2>&1 | grep "HTTP/1.1 503"
           #  timeoutSeconds: 5
           #  periodSeconds: 10
           #  failureThreshold: 60

@@ -154,7 +154,7 @@ def running_sidecar(demo: Demo, name: str, found: list[Manifest]) -> Iterator[Ex
 @pytest.mark.parametrize(("found", "options"), [(PLAIN, ()), (TLS, ("--verify-https-client",))], ids=["plain", "TLS"])
 def test_killed_server_changes_no_probe_of_the_other_pods(found: list[Manifest], options: tuple[str, ...]) -> None:
     readiness = nomad(found)["readinessProbe"]["httpGet"]["path"]
-    liveness = nomad(WITH_LIVENESS)["livenessProbe"]["httpGet"]["path"]
+    [liveness] = re.findall(r":9441(\S+)", nomad(WITH_LIVENESS)["livenessProbe"]["exec"]["command"][-1])
     with running_demo("--clients=0", *options) as demo, contextlib.ExitStack() as stack:
         pods = {name: stack.enter_context(running_sidecar(demo, name, found)) for name in SERVERS}
 
@@ -173,6 +173,34 @@ def test_killed_server_changes_no_probe_of_the_other_pods(found: list[Manifest],
 
         eventually(is_dead)
         assert seen == {("ok", "ok")}
+
+
+def is_live(port: int) -> bool:
+    """Return whether Nomad passes its liveness probe, with the programs of BusyBox and an exporter at ``port``."""
+    probe, busybox = nomad(WITH_LIVENESS)["livenessProbe"], require_tool("busybox")
+    replaced = {":9441": f":{port}", "wget": f"{busybox} wget"}
+    command = [busybox, *(replace_all(part, replaced) for part in probe["exec"]["command"])]
+    return subprocess.run(command, env={}, timeout=probe["timeoutSeconds"], check=False).returncode == 0
+
+
+def test_missing_or_hanging_exporter_restarts_no_server() -> None:
+    with socket.socket() as exporter:
+        exporter.bind(("127.0.0.1", 0))
+        assert is_live(exporter.getsockname()[1])
+
+        exporter.listen()
+        assert is_live(exporter.getsockname()[1])
+
+
+@pytest.mark.slow
+def test_only_a_dead_server_is_restarted() -> None:
+    with running_demo("--clients=0") as demo, running_sidecar(demo, "s1", PLAIN) as exporter:
+        port = int(exporter.url.rpartition(":")[2])
+        assert is_live(port)
+
+        demo.do("s1.global", "kill")
+        eventually(lambda: not exporter.get("/health/live").ok)
+        assert not is_live(port)
 
 
 # The wait before a stop.
