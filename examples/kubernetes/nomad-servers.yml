@@ -1,4 +1,4 @@
-# Three Nomad servers in Kubernetes 1.29 or later, each with an exporter beside it that answers the probes of its Pod.
+# Three Nomad servers in Kubernetes 1.27 or later, each with an exporter beside it that answers the probes of its Pod.
 # Each exporter discovers and polls the other servers, too, and so knows whether its own may stop.
 #
 #   kubectl apply --filename nomad-servers.yml
@@ -136,35 +136,6 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
           labelSelector: {matchLabels: {app: nomad-server}}
-      initContainers:
-        # A native sidecar: an init container that goes on running. It starts before Nomad and ends after it.
-        - name: nomad-exporter
-          image: nomad-exporter:0.1.0
-          restartPolicy: Always
-          args:
-            # Probes are about the agent beside it: what happens to another server changes no probe of this Pod.
-            - --nomad.address=https://127.0.0.1:4646 # TLS
-            - --nomad.server-name=server.global.nomad # TLS
-            - --nomad.ca-file=/tls/ca.pem # TLS
-            - --nomad.cert-file=/tls/cert.pem # TLS
-            - --nomad.key-file=/tls/key.pem # TLS
-            - --nomad.agent-name=$(POD_NAME)
-            # The other servers are the evidence for the quorum.
-            - --nomad.discover
-            - --nomad.discover-servers-only
-          env:
-            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-          ports:
-            - {name: exporter, containerPort: 9441}
-          # About the exporter alone. No probe of this container may depend on Nomad, which starts after it.
-          livenessProbe:
-            httpGet: {path: /-/healthy, port: exporter}
-            timeoutSeconds: 5
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
-          volumeMounts: # TLS
-            - {name: exporter-tls, mountPath: /tls, readOnly: true} # TLS
       containers:
         - name: nomad
           image: hashicorp/nomad:2.0.5
@@ -221,10 +192,49 @@ spec:
             - {name: config, mountPath: /config, readOnly: true}
             - {name: data, mountPath: /nomad/data}
             - {name: server-tls, mountPath: /tls, readOnly: true} # TLS
+        # After Nomad, and no native sidecar (an init container): an exporter that cannot start must not hold Nomad back.
+        - name: nomad-exporter
+          image: nomad-exporter:0.1.0
+          args:
+            # Probes are about the agent beside it: what happens to another server changes no probe of this Pod.
+            - --nomad.address=https://127.0.0.1:4646 # TLS
+            - --nomad.server-name=server.global.nomad # TLS
+            - --nomad.ca-file=/tls/ca.pem # TLS
+            - --nomad.cert-file=/tls/cert.pem # TLS
+            - --nomad.key-file=/tls/key.pem # TLS
+            - --nomad.agent-name=$(POD_NAME)
+            # The other servers are the evidence for the quorum.
+            - --nomad.discover
+            - --nomad.discover-servers-only
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          ports:
+            - {name: exporter, containerPort: 9441}
+          # About the exporter alone. A Nomad that is down must not take away the exporter that says so.
+          livenessProbe:
+            httpGet: {path: /-/healthy, port: exporter}
+            timeoutSeconds: 5
+          lifecycle:
+            preStop:
+              exec:
+                # Stay until Nomad has closed its port: all containers are stopped at once, and Nomad's hook needs answers.
+                command:
+                  - python3
+                  - -c
+                  - |
+                    import socket, time
+                    while socket.socket().connect_ex(("127.0.0.1", 4646)) == 0:
+                        time.sleep(1)
+          resources:
+            requests: {cpu: 10m, memory: 64Mi}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
+          volumeMounts: # TLS
+            - {name: exporter-tls, mountPath: /tls, readOnly: true} # TLS
       volumes:
         - {name: config, configMap: {name: nomad-server}}
         - {name: server-tls, secret: {secretName: nomad-server-tls}} # TLS
-        - {name: exporter-tls, secret: {secretName: nomad-exporter-tls}} # TLS
+        # Optional, because no container of a Pod starts while a required Secret is missing. # TLS
+        - {name: exporter-tls, secret: {secretName: nomad-exporter-tls, optional: true}} # TLS
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

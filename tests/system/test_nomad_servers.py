@@ -7,6 +7,7 @@ import json
 import re
 import socket
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator, Mapping
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -53,12 +54,12 @@ def pod(found: list[Manifest]) -> Manifest:
 
 
 def nomad(found: list[Manifest]) -> Manifest:
-    [container] = pod(found)["containers"]
+    container, _ = pod(found)["containers"]
     return dict(container)
 
 
 def sidecar(found: list[Manifest]) -> Manifest:
-    [container] = pod(found)["initContainers"]
+    _, container = pod(found)["containers"]
     return dict(container)
 
 
@@ -68,7 +69,7 @@ def budget(probe: Manifest) -> int:
 
 
 @pytest.mark.parametrize("found", [TLS, PLAIN, WITH_LIVENESS], ids=["TLS", "plain", "liveness"])
-@pytest.mark.parametrize("kubernetes", ["1.29", "1.37"])
+@pytest.mark.parametrize("kubernetes", ["1.27", "1.29", "1.37"])
 def test_manifests_are_valid(found: list[Manifest], kubernetes: str) -> None:
     for manifest in found:
         validate(manifest, kubernetes)
@@ -93,6 +94,14 @@ def test_example_without_tls_names_no_certificate() -> None:
 def test_liveness_survives_a_crash_loop_of_the_exporter() -> None:
     assert "livenessProbe" not in nomad(TLS)
     assert budget(nomad(WITH_LIVENESS)["livenessProbe"]) > CRASH_BACKOFF_SECONDS + 60
+
+
+def test_nomad_starts_without_the_exporter() -> None:
+    volumes = {volume["name"]: volume for volume in pod(TLS)["volumes"]}
+
+    assert "initContainers" not in pod(TLS)
+    assert [container["name"] for container in pod(TLS)["containers"]] == ["nomad", "nomad-exporter"]
+    assert all(volumes[mount["name"]]["secret"]["optional"] for mount in sidecar(TLS)["volumeMounts"])
 
 
 def test_start_may_take_ten_minutes() -> None:
@@ -269,6 +278,19 @@ def test_stop_goes_on_without_the_exporter(tmp_path: Path) -> None:
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
         assert start_pre_stop(refusing.getsockname()[1], tmp_path, limit=1).wait(PATIENCE) == 0
+
+
+def test_exporter_stays_until_nomad_has_ended() -> None:
+    *_, script = sidecar(TLS)["lifecycle"]["preStop"]["exec"]["command"]
+    with socket.create_server(("127.0.0.1", 0)) as agent:
+        agent.settimeout(PATIENCE)
+        replaced = {"4646": str(agent.getsockname()[1]), "sleep(1)": "sleep(0.01)"}
+        hook = subprocess.Popen([sys.executable, "-c", replace_all(script, replaced)])
+        for _ in range(3):
+            agent.accept()[0].close()
+        assert hook.poll() is None
+
+    assert hook.wait(PATIENCE) == 0
 
 
 def refusals(exporter: Exporter) -> int:
