@@ -214,6 +214,8 @@ spec:
           livenessProbe:
             httpGet: {path: /-/healthy, port: exporter}
             timeoutSeconds: 5
+            # In place of the Pod's 90 s, which the hook below and an exporter that hangs would use up.
+            terminationGracePeriodSeconds: 2
           lifecycle:
             preStop:
               exec:

@@ -77,6 +77,11 @@ def _closed(schema: Any) -> Any:
     return {"additionalProperties": False, **closed} if isinstance(schema.get("properties"), dict) else closed
 
 
+def budget(probe: Manifest) -> int:
+    """Return the seconds of failure after which the kubelet acts."""
+    return int(probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3))
+
+
 def pods(found: list[Manifest]) -> Iterator[Manifest]:
     """Yield the specification of each Pod in the manifests."""
     for manifest in found:

@@ -12,7 +12,19 @@ import pytest
 import yaml
 
 from tests.support.exporter import run
-from tests.support.helm import CHART, ROOT, VERSIONS, Manifest, helm, manifests, pods, render, template, validate
+from tests.support.helm import (
+    CHART,
+    ROOT,
+    VERSIONS,
+    Manifest,
+    budget,
+    helm,
+    manifests,
+    pods,
+    render,
+    template,
+    validate,
+)
 from tests.support.real_tools import require_tool
 from tools.rules import FILES
 
@@ -148,6 +160,12 @@ def test_pods_are_restricted() -> None:
             "readOnlyRootFilesystem": True,
         }
         assert not any("subPath" in mount for mount in container["volumeMounts"])
+
+
+def test_hanging_exporter_is_replaced_soon() -> None:
+    probe = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"][0]["livenessProbe"]
+
+    assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
 
 
 def test_change_of_agents_restarts_nothing() -> None:

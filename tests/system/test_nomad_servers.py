@@ -17,7 +17,7 @@ import pytest
 
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
-from tests.support.helm import ROOT, Manifest, manifests, validate
+from tests.support.helm import ROOT, Manifest, budget, manifests, validate
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
@@ -63,11 +63,6 @@ def sidecar(found: list[Manifest]) -> Manifest:
     return dict(container)
 
 
-def budget(probe: Manifest) -> int:
-    """Return the seconds of failure after which the kubelet acts."""
-    return int(probe["periodSeconds"] * probe["failureThreshold"])
-
-
 @pytest.mark.parametrize("found", [TLS, PLAIN, WITH_LIVENESS], ids=["TLS", "plain", "liveness"])
 @pytest.mark.parametrize("kubernetes", ["1.27", "1.29", "1.37"])
 def test_manifests_are_valid(found: list[Manifest], kubernetes: str) -> None:
@@ -102,6 +97,12 @@ def test_nomad_starts_without_the_exporter() -> None:
     assert "initContainers" not in pod(TLS)
     assert [container["name"] for container in pod(TLS)["containers"]] == ["nomad", "nomad-exporter"]
     assert all(volumes[mount["name"]]["secret"]["optional"] for mount in sidecar(TLS)["volumeMounts"])
+
+
+def test_hanging_exporter_is_replaced_soon() -> None:
+    probe = sidecar(TLS)["livenessProbe"]
+
+    assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
 
 
 def test_start_may_take_ten_minutes() -> None:

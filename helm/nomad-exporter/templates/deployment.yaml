@@ -46,6 +46,8 @@ spec:
           livenessProbe:
             httpGet: {path: /-/healthy, port: http}
             timeoutSeconds: 5
+            # An exporter that hangs ignores SIGTERM, and would use up the Pod's 30 s.
+            terminationGracePeriodSeconds: 2
           readinessProbe:
             httpGet: {path: /-/ready, port: http}
             timeoutSeconds: 5
