@@ -153,11 +153,14 @@ spec:
           # is green until the agent is proved dead, so also before the start.
           startupProbe:
             tcpSocket: {port: http}
-            periodSeconds: 5
-            failureThreshold: 180
+            periodSeconds: 2
+            failureThreshold: 450
+          # Often, so that a new Pod is ready soon; 30 s of failures, so that an election empties no Service.
           readinessProbe:
             httpGet: {path: /health/ready, port: 9441}
             timeoutSeconds: 5
+            periodSeconds: 2
+            failureThreshold: 15
           # Off: a needless restart of a server costs more than a late one. Only the answer 503 counts; httpGet would also
           # restart a healthy Nomad whose exporter is missing. No `timeout`, which would leave a zombie at each probe.
           #livenessProbe:

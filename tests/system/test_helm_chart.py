@@ -168,6 +168,13 @@ def test_hanging_exporter_is_replaced_soon() -> None:
     assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
 
 
+def test_pod_is_ready_soon_and_unready_late() -> None:
+    probe = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]
+
+    assert probe["periodSeconds"] <= 2
+    assert budget(probe) >= 30
+
+
 def test_change_of_agents_restarts_nothing() -> None:
     changed = {**FLEET, "config": {"agents": AGENTS[:1]}}
 

@@ -105,6 +105,14 @@ def test_hanging_exporter_is_replaced_soon() -> None:
     assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
 
 
+def test_pod_is_ready_soon_and_unready_late() -> None:
+    probe = nomad(TLS)["readinessProbe"]
+
+    assert nomad(TLS)["startupProbe"]["periodSeconds"] <= 2
+    assert probe["periodSeconds"] <= 2
+    assert budget(probe) >= 30
+
+
 def test_start_may_take_ten_minutes() -> None:
     startup = nomad(TLS)["startupProbe"]
 

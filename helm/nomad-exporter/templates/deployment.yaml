@@ -51,6 +51,9 @@ spec:
           readinessProbe:
             httpGet: {path: /-/ready, port: http}
             timeoutSeconds: 5
+            # The first probe comes before the port is open, and a new Pod waits for the second.
+            periodSeconds: 2
+            failureThreshold: 15
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
         {{- with .Values.extraContainers }}
