@@ -1,6 +1,8 @@
 # Three Nomad servers in Kubernetes 1.27 or later, each with an exporter beside it that answers the probes of its Pod.
 # Each exporter discovers and polls the other servers, too, and so knows whether its own may stop.
 #
+# Build the exporter's image, push it to your registry, and write its name into the line that ends with "# EDIT". Then:
+#
 #   kubectl apply --filename nomad-servers.yml
 #
 # The servers require mutual TLS. Without TLS, delete the lines that end with "# TLS", and replace https by http:
@@ -197,7 +199,7 @@ spec:
             - {name: server-tls, mountPath: /tls, readOnly: true} # TLS
         # After Nomad, and no native sidecar (an init container): an exporter that cannot start must not hold Nomad back.
         - name: nomad-exporter
-          image: nomad-exporter:0.1.0
+          image: registry.example.org/nomad-exporter:0.1.0 # EDIT
           args:
             # Probes are about the agent beside it: what happens to another server changes no probe of this Pod.
             - --nomad.address=https://127.0.0.1:4646 # TLS

@@ -335,6 +335,13 @@ def test_notes_have_the_commands_for_this_release() -> None:
     assert "kubectl port-forward --namespace nomad service/prod-nomad-exporter 9441" in notes
 
 
+@pytest.mark.parametrize(("values", "is_warned"), [(FLEET, True), (EVERYTHING, False)])
+def test_notes_warn_of_an_image_without_a_registry(values: dict[str, Any], is_warned: bool) -> None:
+    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
+
+    assert ("image.repository names no registry" in notes) is is_warned
+
+
 def test_packaged_chart_fits_into_a_release(tmp_path: Path) -> None:
     assert helm("helm4", "package", CHART, "--destination", tmp_path).returncode == 0
     [package] = tmp_path.iterdir()

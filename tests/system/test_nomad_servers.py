@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter import __version__
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, budget, manifests, validate
@@ -78,6 +79,10 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
     template = one(TLS, "StatefulSet")["spec"]["template"]
     assert monitor["spec"]["selector"]["matchLabels"] == template["metadata"]["labels"]
     assert monitor["spec"]["podMetricsEndpoints"] == [{"port": sidecar(TLS)["ports"][0]["name"]}]
+
+
+def test_only_the_image_must_be_edited() -> None:
+    assert re.findall(r"(\S+) # EDIT\n", EXAMPLE) == [f"registry.example.org/nomad-exporter:{__version__}"]
 
 
 def test_example_without_tls_names_no_certificate() -> None:
