@@ -148,6 +148,12 @@ def test_test_checks_the_same_agents_as_the_exporter() -> None:
     assert not found["Service"]["spec"]["selector"].items() <= found["Pod"]["metadata"]["labels"].items()
 
 
+def test_only_a_failed_test_leaves_its_pod() -> None:
+    annotations = render(FLEET)["Pod"]["metadata"]["annotations"]
+
+    assert annotations["helm.sh/hook-delete-policy"] == "before-hook-creation,hook-succeeded"
+
+
 def test_pods_are_restricted() -> None:
     for pod in pods([*render(FLEET).values()]):
         [container] = pod["containers"]

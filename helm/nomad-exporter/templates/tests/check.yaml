@@ -8,7 +8,8 @@ metadata:
   labels: {app.kubernetes.io/name: nomad-exporter-check}
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    # helm uninstall deletes no hook. Not hook-failed: before 4.1, Helm would delete the Pod before it reads the log.
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   {{- include "nomad-exporter.pod" . | nindent 2 }}
   restartPolicy: Never
