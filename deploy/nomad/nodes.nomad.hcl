@@ -15,6 +15,12 @@ job "nomad-exporter" {
       port "http" { static = 9441 }
     }
 
+    # A system job is not rescheduled, so by default its third failure in half an hour would be final.
+    restart {
+      mode     = "delay"
+      interval = "1m"
+    }
+
     service {
       name     = "nomad-exporter"
       provider = "nomad"
@@ -23,8 +29,14 @@ job "nomad-exporter" {
       check {
         type     = "http"
         path     = "/-/healthy"
-        interval = "15s"
+        interval = "5s"
         timeout  = "2s"
+
+        # Replace an exporter that hangs. No state of an agent fails this check.
+        check_restart {
+          limit = 6
+          grace = "1m"
+        }
       }
     }
 

@@ -26,8 +26,14 @@ job "nomad-exporter-servers" {
       check {
         type     = "http"
         path     = "/-/healthy"
-        interval = "15s"
+        interval = "5s"
         timeout  = "2s"
+
+        # Replace an exporter that hangs. No state of an agent fails this check.
+        check_restart {
+          limit = 6
+          grace = "1m"
+        }
       }
     }
 

@@ -22,6 +22,15 @@ def test_variables_exist(path: Path) -> None:
     assert set(re.findall(r"\bNOMAD_EXPORTER_[A-Z_]+", path.read_text())) <= VARIABLES
 
 
+@pytest.mark.parametrize("path", sorted(DEPLOY.glob("nomad/*.nomad.hcl")), ids=lambda path: path.name)
+def test_nomad_replaces_a_hanging_exporter(path: Path) -> None:
+    job = " ".join(path.read_text().split())
+    [(interval, limit)] = re.findall(r'"/-/healthy" interval = "(\d+)s"[^}]+check_restart { limit = (\d+)', job)
+
+    assert int(interval) * int(limit) == 30
+    assert ('restart { mode = "delay"' in job) == ('type = "system"' in job)
+
+
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
 def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     (agents,) = re.findall(r"<<-YAML\n(.+?)\n *YAML\n", (DEPLOY / f"nomad/{job}.nomad.hcl").read_text(), re.DOTALL)
