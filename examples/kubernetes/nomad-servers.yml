@@ -41,6 +41,8 @@ data:
     } # TLS
   # Raft stores the advertised addresses. With those of the Pods, which change at each restart, two servers that restart
   # together would never find each other again. So each server advertises the address of a Service of its own.
+  # Nomad also calls itself at this address, so a Pod must reach itself through its Service (hairpin traffic). If the
+  # network does not allow that, no first leader is elected, and the log says "failed to confirm peer status".
   nomad-server-0.json: '{"advertise": {"http": "nomad-server-0", "rpc": "nomad-server-0", "serf": "nomad-server-0"}}'
   nomad-server-1.json: '{"advertise": {"http": "nomad-server-1", "rpc": "nomad-server-1", "serf": "nomad-server-1"}}'
   nomad-server-2.json: '{"advertise": {"http": "nomad-server-2", "rpc": "nomad-server-2", "serf": "nomad-server-2"}}'
