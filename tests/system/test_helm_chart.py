@@ -104,9 +104,9 @@ def test_lint_is_clean(program: str) -> None:
 
 @pytest.mark.parametrize("values", MATRIX.values(), ids=MATRIX)
 def test_manifests_are_valid(values: dict[str, Any]) -> None:
-    texts = {template(program, values).stdout for program in VERSIONS}
+    texts = {template(program, values).stdout.replace(",hook-succeeded", "") for program in VERSIONS}
 
-    assert len(texts) == 1, "Helm 3 and 4 render different bytes"
+    assert len(texts) == 1, "Helm 3 and 4 render different bytes, beside the policy for the test's Pod"
     found = manifests(texts.pop())
     assert {"Deployment", "Service", "Pod"} <= {manifest["kind"] for manifest in found}
     for manifest in found:
@@ -148,10 +148,11 @@ def test_test_checks_the_same_agents_as_the_exporter() -> None:
     assert not found["Service"]["spec"]["selector"].items() <= found["Pod"]["metadata"]["labels"].items()
 
 
-def test_only_a_failed_test_leaves_its_pod() -> None:
-    annotations = render(FLEET)["Pod"]["metadata"]["annotations"]
+@pytest.mark.parametrize(("program", "more"), [("helm3", ""), ("helm4", ",hook-succeeded")])
+def test_pod_of_the_test_is_deleted_if_helm_reads_its_log_first(program: str, more: str) -> None:
+    [pod] = manifests(template(program, FLEET, "--show-only=templates/tests/check.yaml").stdout)
 
-    assert annotations["helm.sh/hook-delete-policy"] == "before-hook-creation,hook-succeeded"
+    assert pod["metadata"]["annotations"]["helm.sh/hook-delete-policy"] == f"before-hook-creation{more}"
 
 
 def test_pods_are_restricted() -> None:

@@ -8,8 +8,9 @@ metadata:
   labels: {app.kubernetes.io/name: nomad-exporter-check}
   annotations:
     helm.sh/hook: test
-    # helm uninstall deletes no hook. Not hook-failed: before 4.1, Helm would delete the Pod before it reads the log.
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # helm uninstall deletes no hook. Before 4.1, Helm would delete the Pod before `helm test --logs` reads it, and fail.
+    helm.sh/hook-delete-policy: before-hook-creation
+    {{- if semverCompare ">=4.1" .Capabilities.HelmVersion.Version }},hook-succeeded{{ end }}
 spec:
   {{- include "nomad-exporter.pod" . | nindent 2 }}
   restartPolicy: Never
