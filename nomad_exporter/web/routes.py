@@ -83,10 +83,12 @@ _METRICS = Route(
     per_agent=True,
 )
 
-_verdict = partial(Route, per_agent=True, is_probe=True, lane=VERDICTS)
+# HAProxy's "option httpchk PATH" sends OPTIONS.
+_probe = partial(Route, is_probe=True, methods=("GET", "HEAD", "OPTIONS"))
+_verdict = partial(_probe, per_agent=True, lane=VERDICTS)
 
 _LINKED = (
-    Route(path="/health", handler=bridge, summary=_BRIDGE, per_agent=True, is_probe=True),
+    _probe(path="/health", handler=bridge, summary=_BRIDGE, per_agent=True),
     _verdict(
         path="/health/live",
         handler=partial(verdict, Question.LIVE),
@@ -114,19 +116,17 @@ _LINKED = (
         lane=VERDICTS,
         title="Targets",
     ),
-    Route(
+    _probe(
         path="/-/healthy",
         handler=healthy,
         summary="200 while polls start and end, whatever their outcome; for the exporter's liveness probe",
         title="Exporter healthy",
-        is_probe=True,
     ),
-    Route(
+    _probe(
         path="/-/ready",
         handler=ready,
         summary="200 once every agent has been polled, successfully or not",
         title="Exporter ready",
-        is_probe=True,
     ),
     Route(
         path="/reasons",
@@ -146,7 +146,7 @@ _LINKED = (
 """The routes that the status page links, beside the metrics."""
 
 _OTHERS = (
-    Route(path="/v1/agent/health", handler=bridge, summary=_BRIDGE, is_probe=True),
+    _probe(path="/v1/agent/health", handler=bridge, summary=_BRIDGE),
     Route(
         path="/-/reload",
         handler=reload,

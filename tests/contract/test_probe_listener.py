@@ -64,3 +64,8 @@ def test_only_probes_are_served_without_details() -> None:
 def test_details_are_an_option() -> None:
     with serving_probes("--web.probe-details") as (_, url):
         assert get(f"{url}/health/ready").json()["agent"] == "secret-name"
+
+
+def test_probes_answer_the_method_of_haproxy() -> None:
+    with serving_probes() as (_, url):
+        assert requests.options(f"{url}/health/live", timeout=PATIENCE).json()["ok"]

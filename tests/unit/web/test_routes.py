@@ -23,11 +23,12 @@ from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import Message, Request, request_response, text
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web import routes
-from nomad_exporter.web.routes import ROUTES, responder
+from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, responder
 from nomad_exporter.web.site import ReloadError, Site
 from tests.support.pages import NOW, fleet, get, handle, recorded, site_of, store_of
 
 PATHS = sorted(route.path for route in ROUTES if "GET" in route.methods)
+PROBES = [route.path for route in PROBE_ROUTES]
 
 
 def healthy_store() -> Store[Rendered]:
@@ -81,10 +82,26 @@ def test_head_is_handled_like_get(path: str) -> None:
     assert response.body
 
 
-@pytest.mark.parametrize("method", ["POST", "PUT", "DELETE", "PATCH", "OPTIONS", "get"])
+@pytest.mark.parametrize("method", ["POST", "PUT", "DELETE", "PATCH", "get"])
 @pytest.mark.parametrize("path", PATHS)
 def test_other_methods_are_405_with_the_allowed_ones(path: str, method: str) -> None:
     response = handle(SITE, Request(method, path), NOW)
+
+    assert (response.status_code, response.headers["Allow"]) == (
+        405,
+        "GET, HEAD, OPTIONS" if path in PROBES else "GET, HEAD",
+    )
+
+
+@pytest.mark.parametrize("site", [SITE, site_of(fleet("a1"))], ids=["healthy", "not polled"])
+@pytest.mark.parametrize("path", PROBES)
+def test_probe_handles_options_like_get(path: str, site: Site) -> None:
+    assert handle(site, Request("OPTIONS", path), NOW) == handle(site, get(path), NOW)
+
+
+@pytest.mark.parametrize("path", [path for path in PATHS if path not in PROBES])
+def test_page_that_says_nothing_of_health_refuses_options(path: str) -> None:
+    response = handle(SITE, Request("OPTIONS", path), NOW)
 
     assert (response.status_code, response.headers["Allow"]) == (405, "GET, HEAD")
 
