@@ -119,6 +119,12 @@ class ClusterState:
         return self.quorum.elected if self.quorum and self.has_leader else None
 
     @property
+    def known_leader(self) -> str:
+        """The name of the leader for people; empty if the verdict ``quorum`` knows neither a healthy nor a hung one."""
+        is_known = self.quorum and (self.quorum.leader or self.quorum.hanging_leader)
+        return self.leader.agent if self.leader and is_known else ""
+
+    @property
     def status(self) -> ClusterStatus | None:
         """The first status that applies; None for a cluster of which only clients are monitored."""
         if self.servers is None:

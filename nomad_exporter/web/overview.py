@@ -87,7 +87,8 @@ class Overview:
 
     @property
     def _agents_tone(self) -> Tone:
-        worst = next((state.tone for state in AgentState if self.counts[state]), Tone.OK)
+        without_agents = Tone.OK if any(row.status for row in self.clusters) else Tone.UNKNOWN
+        worst = next((state.tone for state in AgentState if self.counts[state]), without_agents)
         is_some_live = self.counts[AgentState.NOT_LIVE] < self.total
         return Tone.WARN if worst is Tone.BAD and is_some_live else worst
 
@@ -155,7 +156,7 @@ def build_overview(
     chosen = [(state, each) for state, each in agents if selection.has_state(state)]
     shown = [cluster for cluster in clusters if has_clusters and selection.has_cluster(cluster.name)]
     rows = [cluster_row(cluster, cluster_strip(cluster, known, now)) for cluster in shown]
-    leaders = {(cluster.name, cluster.leader.agent) for cluster in clusters if cluster.leader}
+    leaders = {(cluster.name, cluster.known_leader) for cluster in clusters}
 
     def build_row(state: AgentState, evaluation: Evaluation, problems: _Problems) -> AgentRow:
         strip = agent_strip(evaluation.snapshot, state, known, now)

@@ -91,6 +91,12 @@ class ClusterRow:
     """Whether a node went down without a drain."""
     advice: Explanation | None
 
+    @property
+    def shown_tone(self) -> Tone:
+        """The colour of the line. Without a server, only ready clients prove that the cluster works."""
+        ready, total = self.clients or (0, 0)
+        return self.tone if self.status or ready == total else Tone.UNKNOWN
+
 
 # Clusters.
 
@@ -106,7 +112,7 @@ def cluster_row(cluster: ClusterState, strip: Strip) -> ClusterRow:
         tone=cluster.tone,
         news=cluster_news(name, cluster),
         strip=strip,
-        leader=cluster.leader.agent if cluster.leader else "",
+        leader=cluster.known_leader,
         voters=_voters(cluster),
         servers=_ready(cluster.servers),
         clients=_ready(cluster.clients),

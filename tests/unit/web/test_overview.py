@@ -314,3 +314,20 @@ def test_agents_without_a_cluster_have_no_leader() -> None:
 )
 def test_page_is_as_bad_as_its_worst_cluster(store: Store[Any], tone: Tone) -> None:
     assert overview_of(store).tone is tone
+
+
+def test_page_without_agents_and_servers_is_not_green() -> None:
+    assert overview_of(store_of(*CLIENT), Selection(roles=frozenset({Role.SERVER}))).tone is Tone.UNKNOWN
+
+
+def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
+    store = fleet("s1", "s2")
+    for name, readings in (("s1", SERVER), ("s2", [*LEADER, failed(HEALTH, FailureReason.TLS, "expired")])):
+        for reading in readings:
+            store.record(agent(name), reading)
+    overview = overview_of(store)
+
+    [line] = overview.clusters
+    assert "no healthy leader is known" in line.message
+    assert line.leader == ""
+    assert [each.is_leader for group in overview.groups for each in group.rows] == [False, False]

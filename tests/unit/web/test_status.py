@@ -284,3 +284,10 @@ def test_page_allows_its_own_style_only(path: str) -> None:
 
 def test_page_has_the_version() -> None:
     assert __version__ in page_of(fleet("a1"))
+
+
+def test_page_of_a_client_in_an_unknown_state_has_no_tick() -> None:
+    page = text_of(page_of(store_of(recorded(HEALTH, "2.0.5/healthy/c1-client"))))
+
+    assert "a1 is unknown" in page
+    assert "✔" not in page
