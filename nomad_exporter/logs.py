@@ -29,6 +29,8 @@ _STANDARD_ERROR = 2
 
 _LEVEL_NAMES = {logging.DEBUG: "debug", logging.INFO: "info", logging.WARNING: "warn", logging.ERROR: "error"}
 _NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
+_JOINER = re.compile(r"(?<=[^\x00-\x7f])[\u200c\u200d]")
+"""A part of Persian and Indic words, and of emoji. After ASCII, it would only make two names look the same."""
 
 
 class Logger(logging.LoggerAdapter[logging.Logger]):
@@ -45,7 +47,14 @@ def printable(text: str) -> str:
     The texts of an agent pass here when they are decoded, other texts before a person reads them. Log lines escape such
     characters instead.
     """
-    return text if text.isprintable() else "".join(char if char.isprintable() else " " for char in text)
+    if text.isprintable():
+        return text
+    return "".join(char if char.isprintable() or _JOINER.match(text, at) else " " for at, char in enumerate(text))
+
+
+def is_printable(text: str) -> bool:
+    """Return whether ``printable`` leaves ``text`` as it is."""
+    return printable(text) == text
 
 
 def get_logger(name: str) -> Logger:
@@ -157,6 +166,6 @@ def _fields(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
 
 def _quote(value: str) -> str:
     """Return ``value``, in quotes if necessary; line ends and terminal escapes are always escaped."""
-    if _NEEDS_NO_QUOTES.fullmatch(value) and value.isprintable():
+    if _NEEDS_NO_QUOTES.fullmatch(value) and is_printable(value):
         return value
-    return json.dumps(value, ensure_ascii=not value.isprintable())
+    return json.dumps(value, ensure_ascii=not is_printable(value))

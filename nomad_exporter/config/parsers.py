@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
 
+from nomad_exporter.logs import is_printable
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import Address, Scheme, Secret
 from nomad_exporter.server.listen import Listen
@@ -101,7 +102,7 @@ def mode(text: str) -> int:
 def path(text: str) -> Path:
     """Return a path, which must not be empty."""
     # An empty path would be the current directory.
-    if not text or not text.isprintable():
+    if not text or not is_printable(text):
         raise ValueError("must be the path of a file or directory")
     return Path(text)
 
@@ -120,7 +121,7 @@ def token(text: str) -> Secret:
 
 def name(text: str) -> str:
     """Return a value for a label: one printable line of at most 200 characters."""
-    if not text.isprintable() or len(text) > 200:
+    if not is_printable(text) or len(text) > 200:
         raise ValueError("must be one printable line of at most 200 characters")
     return text
 
@@ -136,7 +137,7 @@ def network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
 def expression(text: str) -> str:
     """Return a filter expression in one line; only Nomad knows whether it is valid."""
     line = " ".join(text.strip().splitlines())
-    if not line.isprintable() or len(line) > 2000:
+    if not is_printable(line) or len(line) > 2000:
         raise ValueError("must be a printable expression of at most 2000 characters")
     return line
 

@@ -23,6 +23,7 @@ from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.parsers import count, path
 from nomad_exporter.config.yaml import Node
 from nomad_exporter.credential_files import fingerprint
+from nomad_exporter.logs import is_printable
 from nomad_exporter.nomad import durations
 from nomad_exporter.server.guard import RateLimit, WebConfig
 from nomad_exporter.server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
@@ -200,7 +201,7 @@ def _users(section: Node) -> Mapping[str, str]:
     users = section.entries()
     for user, node in users.items():
         # Basic authentication ends the name at the first colon, and allows no control characters (RFC 7617).
-        if not user.isprintable() or not user or ":" in user:
+        if not is_printable(user) or not user or ":" in user:
             node.fail("must belong to a user whose name has at least one character, and no colon or control character")
     return {user: _hash(node) for user, node in users.items()}
 

@@ -307,3 +307,14 @@ def test_invalid_external_url_is_refused(text: str) -> None:
 @pytest.mark.parametrize(("text", "number"), [("0", 0), ("40", 40)])
 def test_limit_may_be_zero(text: str, number: int) -> None:
     assert parsers.limit(text) == number
+
+
+@pytest.mark.parametrize("text", ["ops-👩\u200d💻", "\u0645\u06cc\u200c\u0631\u0648\u062f"], ids=["emoji", "Persian"])
+def test_joined_characters_are_printable(text: str) -> None:
+    assert parsers.name(text) == parsers.expression(text) == str(parsers.path(text)) == text
+
+
+@pytest.mark.parametrize("text", ["s\u200d1", "\u200c", "é\u200b", "é\u202e"], ids=ascii)
+def test_name_with_a_hidden_character_is_refused(text: str) -> None:
+    with pytest.raises(ValueError, match="printable"):
+        parsers.name(text)
