@@ -132,6 +132,23 @@ FAST_LOADER: Callable[[str], Any] | None = getattr(yaml, "CSafeLoader", None)
 """The loader with libyaml's parser, which is several times as fast; None if PyYAML was built without libyaml."""
 
 
+_INDENTATION_OR_TAB = re.compile(r"^([ \t]++)(?=[^#\r\n])|\t", re.MULTILINE)
+_NO_BREAK_SPACE = re.compile(r"^[ -]*+(\w++:)?\xa0", re.MULTILINE)
+"""What a web page or a chat leaves in the place of a space that YAML needs."""
+
+
+class _Loader(yaml.SafeLoader):
+    """PyYAML's own parser, but a tab outside the indentation separates like a space, as YAML defines it."""
+
+    def __init__(self, text: str) -> None:
+        self._spaced = _INDENTATION_OR_TAB.sub(lambda found: found[1] or " ", text) + "\0"
+        super().__init__(text)
+
+    def peek(self, index: int = 0) -> str:
+        """Return a character for a decision of the parser; values are copied from the text itself."""
+        return self._spaced[int(self.index) + index]
+
+
 def compose(text: str) -> yaml.Node | None:
     """Return the root of the only document in ``text``; None if there is none. Raises InvalidYaml."""
     try:
@@ -140,11 +157,14 @@ def compose(text: str) -> yaml.Node | None:
     except yaml.YAMLError:
         pass  # PyYAML's own parser describes the error in more detail.
     try:
-        return _compose(yaml.SafeLoader(text))
+        return _compose(_Loader(text))
     except yaml.reader.ReaderError as error:
         line = text.count("\n", 0, error.position) + 1
         raise InvalidYaml(f"{line}: not valid YAML: control characters are not allowed") from None
     except yaml.MarkedYAMLError as error:
+        if found := _NO_BREAK_SPACE.search(text):
+            line = text.count("\n", 0, found.start()) + 1
+            raise InvalidYaml(f"{line}: no-break space (U+00A0); replace it with a space") from None
         raise InvalidYaml(_describe(error)) from None
 
 

@@ -54,3 +54,21 @@ def test_damaged_fleet_has_the_same_result(style: str, monkeypatch: pytest.Monke
 
         # libyaml accepts a little more, such as a tab before a value.
         assert isinstance(slow, str) or result(text, monkeypatch, is_fast=True) == slow, repr(text)
+
+
+@pytest.mark.parametrize("is_fast", [True, False])
+@pytest.mark.parametrize(
+    "text", ["a: b\t# c", "a:\tb\t", "a: 'b'\n\t\r\nc: d", "\t# c\na: b", "-\ta", "a: b\t# c\nd: 'e"], ids=ascii
+)
+def test_tab_outside_the_indentation_is_a_space(text: str, is_fast: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert result(text, monkeypatch, is_fast=is_fast) == result(text.replace("\t", " "), monkeypatch, is_fast=True)
+
+
+@pytest.mark.parametrize("text", ["a\tb", "'a\tb'"], ids=ascii)
+def test_tab_in_a_value_stays(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert result(text, monkeypatch, is_fast=False) == (yaml.ScalarNode, "a\tb")
+
+
+def test_error_names_a_no_break_space() -> None:
+    with pytest.raises(InvalidYaml, match=r"^2: no-break space"):
+        compose("agents:\n  - name:\xa0a\n    address: b")
