@@ -228,7 +228,7 @@ SEED_KEYS = (AGENT_KEYS | {key for section, key in _FIELDS if section == DISCOVE
 def _parse(field: str, node: Node) -> Any:
     setting = SETTINGS[field]
     if setting.repeat:
-        return tuple(_parse_text(setting, item) for item in node.items())
+        return tuple(_parse_text(setting, item) for item in node.one_or_more())
     if setting.switch:
         return _parse_switch(node)
     return _parse_text(setting, node)

@@ -243,15 +243,15 @@ def _user_info(parts: SplitResult) -> Secret | None:
 
 
 def listen_address(text: str) -> Listen:
-    """Return the address in ``:9441``, ``host:9441``, ``[::1]:9441`` or ``unix:/path``; port 0 is any free port."""
+    """Return the address in ``9441``, ``:9441``, ``host:9441``, ``[::1]:9441`` or ``unix:/path``; 0 is any port."""
     if text.startswith("unix:"):
         path = text.removeprefix("unix:")
         if not path:
             raise ValueError("must be an address such as unix:/run/nomad-exporter.sock")
         return Listen(path=path)
-    host, colon, port = text.rpartition(":")
+    host, _, port = text.rpartition(":")
     bare = host[1:-1] if host.startswith("[") and host.endswith("]") else host
     is_port = re.fullmatch(r"[0-9]{1,5}", port) and int(port) <= 65535
-    if not colon or not is_port or (":" in bare and bare == host):
+    if not is_port or (":" in bare and bare == host):
         raise ValueError("must be an address such as :9441, 127.0.0.1:9441, [::1]:9441 or unix:/path")
     return Listen(bare, int(port))

@@ -72,6 +72,10 @@ class Node:
             self.fail("must be a list")
         return [Node(node, self.file, f"{self.key}[{index}]") for index, node in enumerate(self.node.value)]
 
+    def one_or_more(self) -> list[Node]:
+        """Return the items of a list, or a single value as the only item."""
+        return [self] if isinstance(self.node, yaml.ScalarNode) and not self.is_empty else self.items()
+
     def entries(self, known: Collection[str] | None = None) -> dict[str, Node]:
         """Return the values of a mapping by key; if ``known`` is set, other keys are refused."""
         if not isinstance(self.node, yaml.MappingNode):

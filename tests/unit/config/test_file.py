@@ -408,7 +408,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
             id="a bare number",
         ),
         pytest.param(
-            ONE + "web: {listen_address: ':9441'}", "fleet.yml:2: web.listen_address: must be a list", id="one address"
+            ONE + "web: {listen_address: {port: 1}}", "fleet.yml:2: web.listen_address: must be a list", id="a mapping"
         ),
         pytest.param(
             ONE + "web: {listen_address: []}",

@@ -270,3 +270,8 @@ def test_unusable_name_leads_to_host_name_and_a_warning(reported: str) -> None:
 
     assert [agent.name for agent in config.agents] == ["host-1"]
     assert [warning for warning in config.warnings if "did not report its node name" in warning]
+
+
+@pytest.mark.parametrize("value", ["9442", ":9442", "[9442]"])
+def test_listen_address_may_be_one_value_and_a_port_alone(load: Load, value: str) -> None:
+    assert [*map(str, load(f"web:\n  listen_address: {value}").server.listen)] == [":9442"]

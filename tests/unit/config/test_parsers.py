@@ -228,7 +228,7 @@ def test_listen_address_is_parsed_and_formatted_alike(text: str, address: Listen
     [
         *(
             "",
-            "9441",
+            "65536",
             "127.0.0.1",
             "127.0.0.1:",
             ":65536",
