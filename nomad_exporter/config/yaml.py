@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
@@ -89,9 +90,16 @@ class Node:
             if name in entries:
                 Node(key, self.file, entry.key).fail("duplicate key")
             if known is not None and name not in known:
-                Node(key, self.file, entry.key).fail(f"unknown key; known: {', '.join(sorted(known))}")
+                Node(key, self.file, entry.key).fail(_explain_unknown(name, known))
             entries[name] = entry
         return entries
+
+
+def _explain_unknown(key: str, known: Collection[str]) -> str:
+    """Return the problem of an unknown key, with a similar key if there is one."""
+    by_lower = {name.lower(): name for name in known}
+    meant = "".join(f" (did you mean {by_lower[name]}?)" for name in get_close_matches(key.lower(), by_lower, 1, 0.7))
+    return f"unknown key{meant}; known: {', '.join(sorted(known))}"
 
 
 def read(file: Path) -> Node:

@@ -58,7 +58,10 @@ FILES: Mapping[str, WebFile] = {
     "headers": WebFile("http_server_config: {headers: {X-Frame-Options: deny, X-XSS-Protection: 1}}"),
     "HTTP/2": WebFile("http_server_config: {http2: true}"),
     # Bad.
-    "unknown section": bad("tls_config: {}", "web.yml:1: tls_config: unknown key; known: basic_auth_users, "),
+    "unknown section": bad(
+        "tls_config: {}",
+        "web.yml:1: tls_config: unknown key (did you mean tls_server_config?); known: basic_auth_users, ",
+    ),
     "misspelt key": bad("tls_server_config: {cert: a, kee: b}", "1: tls_server_config.kee: unknown key"),
     "list instead of a section": bad("tls_server_config: [a]", "1: tls_server_config: must be a mapping"),
     "missing key": bad("tls_server_config: {cert_file: server.crt}", "tls_server_config: must have a key_file"),

@@ -317,7 +317,8 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
     [
         pytest.param(
             "agent: []",
-            "fleet.yml:1: agent: unknown key; known: agents, defaults, discover, log, poll, verdict, web",
+            "fleet.yml:1: agent: unknown key (did you mean agents?); "
+            "known: agents, defaults, discover, log, poll, verdict, web",
             id="top",
         ),
         pytest.param(
@@ -340,7 +341,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             ONE + "poll: {health-interval: 1s}",
-            "fleet.yml:2: poll.health-interval: unknown key; "
+            "fleet.yml:2: poll.health-interval: unknown key (did you mean health_interval?); "
             "known: autopilot, client_health_interval, discover_interval, health_interval, "
             "interval, max_age, max_requests_per_second, "
             "timeout",
@@ -499,8 +500,10 @@ def test_name_and_address_have_no_default(error_of: ErrorOf, key: str) -> None:
 
 @pytest.mark.parametrize("key", ["nomad.agent-name", "agent_name", "interval", "poll", "roles", "nomad_region"])
 def test_agent_accepts_only_keys_of_agents(error_of: ErrorOf, key: str) -> None:
+    meant = " (did you mean role?)" if key == "roles" else ""
+
     assert error_of(f"agents:\n- address: http://a\n  {key}: 1s").startswith(
-        f"fleet.yml:3: agents[0].{key}: unknown key; known: address, ca_file, "
+        f"fleet.yml:3: agents[0].{key}: unknown key{meant}; known: address, ca_file, "
     )
 
 

@@ -275,3 +275,9 @@ def test_unusable_name_leads_to_host_name_and_a_warning(reported: str) -> None:
 @pytest.mark.parametrize("value", ["9442", ":9442", "[9442]"])
 def test_listen_address_may_be_one_value_and_a_port_alone(load: Load, value: str) -> None:
     assert [*map(str, load(f"web:\n  listen_address: {value}").server.listen)] == [":9442"]
+
+
+@pytest.mark.parametrize("key", ["token-file", "tokenFile", "TOKEN_FILE", "tokn_file"])
+def test_unknown_key_names_the_similar_one(load: Load, key: str) -> None:
+    with pytest.raises(DocumentError, match=r"unknown key \(did you mean token_file\?\)"):
+        load(f"agents: [{{{key}: a}}]")
