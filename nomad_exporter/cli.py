@@ -35,6 +35,7 @@ from nomad_exporter.config.load import check_credentials, load_config, locate, r
 from nomad_exporter.config.model import Config
 from nomad_exporter.logs import printable
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.verdict import format_list
 
 if TYPE_CHECKING:
@@ -79,6 +80,13 @@ COMMANDS: Mapping[str, LazyCommand] = {
     "check": LazyCommand(_check, "Check agents once, without a running exporter."),
     "demo": LazyCommand(_demo, "Run a simulated cluster."),
 }
+
+_MEANT: Mapping[str, str] = {
+    **{name: name for name in COMMANDS},
+    **{name: f"--{name}" for name in ("help", "version")},
+    **{name: f"check {name}" for name in (*Question, "health")},
+}
+"""What to type for each word that users take for a command."""
 
 
 def main() -> NoReturn:
@@ -150,6 +158,8 @@ class _Exporter(click.Group, GroupedHelp):
         if not rest:
             return super().parse_args(ctx, args)
         name, *arguments = rest
+        if name not in COMMANDS:
+            self.refuse_stray(ctx, args, name, _MEANT)
         return _COMMANDS_ONLY.parse_args(ctx, [name, *args[: len(args) - len(rest)], *arguments])
 
 

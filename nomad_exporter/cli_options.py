@@ -15,6 +15,7 @@ import click
 from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
+from nomad_exporter.cli_arguments import explain_stray
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import RawSettings
@@ -62,6 +63,13 @@ class GroupedHelp(click.Command):
             return super().parse_args(ctx, args)
         except click.NoSuchOption as error:
             raise click.UsageError(_explain_unknown(error, given, self.get_params(ctx)), ctx) from None
+
+    def refuse_stray(self, ctx: click.Context, args: Sequence[str], stray: str, commands: Mapping[str, str]) -> None:
+        """Raise UsageError if ``explain_stray`` can say more about an argument than click does."""
+        flags = {name: each.is_flag for each in self.params if isinstance(each, click.Option) for name in each.opts}
+        message = explain_stray(stray, args[: args.index(stray)], commands, flags)
+        if message and not ctx.resilient_parsing:
+            raise click.UsageError(message, ctx)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         groups: dict[str, list[tuple[str, str]]] = {}

@@ -10,7 +10,7 @@ import socket
 import sys
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -94,7 +94,15 @@ class _Command(GroupedHelp):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         with _unknown_after_error():
+            with suppress(click.NoSuchOption):
+                self._refuse_strays(ctx, args)
             return super().parse_args(ctx, args)
+
+    def _refuse_strays(self, ctx: click.Context, args: list[str]) -> None:
+        values, rest, _ = self.make_parser(ctx).parse_args([*args])
+        for text in (values.get("question"), *rest):
+            if isinstance(text, str) and text not in QUESTIONS and not {*args} & {*ctx.help_option_names}:
+                self.refuse_stray(ctx, args, text, {name: f"check {name}" for name in QUESTIONS})
 
     def invoke(self, ctx: click.Context) -> Any:
         with _unknown_after_error():

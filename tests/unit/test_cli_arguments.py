@@ -1,0 +1,44 @@
+"""Arguments that are neither a command nor the value of a flag."""
+
+from __future__ import annotations
+
+import click
+import pytest
+
+from nomad_exporter.cli import command
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("checks", "No such command 'checks'. Did you mean check?"),
+        ("--log.level info Demo", "Did you mean demo?"),
+        ("version", "Did you mean --version?"),
+        ("quorum", "Did you mean check quorum?"),
+        ("nowhere", "No such command 'nowhere'."),
+        ("--poll.interval 500 ms", "(ms). --poll.interval takes one value"),
+        ("--poll.interval=1m 30s", "(********). --poll.interval takes one value"),
+        ("--nomad.skip-verify false", "(false). --nomad.skip-verify takes no value."),
+        ("fleet.yml", "Did you mean to put --config.file before it?"),
+        ("--config.file a.yml b.yml", "--config.file takes one value"),
+        ("http://me:s3cret@a", "(********). Did you mean to put --nomad.address before it?"),
+    ],
+)
+def test_exporter_explains_a_stray_argument(line: str, expected: str) -> None:
+    with pytest.raises(click.UsageError) as raised:
+        command().main(line.split(), standalone_mode=False)
+
+    assert expected in raised.value.format_message()
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("check read", "Did you mean check ready?"),
+        ("check --timeout 500 ms", "--timeout takes one value"),
+        ("check ready --wait 1m 30s", "--wait takes one value"),
+    ],
+)
+def test_check_explains_a_stray_argument(line: str, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert command().main(line.split(), standalone_mode=False) == 3
+    assert expected in capsys.readouterr().err
