@@ -25,10 +25,12 @@ from nomad_exporter.config.settings import (
     DISCOVER,
     FILE_FLAG,
     FILE_VARIABLE,
+    FORMER,
     HOLD_SECRETS,
     SECTIONS,
     SETTINGS,
     Setting,
+    former_warning,
 )
 from nomad_exporter.logs import printable
 
@@ -48,6 +50,8 @@ _GENERAL = "General"
 _MAX_OPTION_WIDTH = 40
 
 _PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.secret}
+_FORMER_OPTIONS = {field: f"former_{field}" for field in FORMER}
+_PRECEDENCE = (ParameterSource.COMMANDLINE, ParameterSource.ENVIRONMENT, ParameterSource.DEFAULT)
 
 
 # Options.
@@ -117,6 +121,7 @@ def options(flags: Collection[str] = frozenset(_PUBLIC)) -> list[click.Parameter
     """
     return [
         *(_option(field, setting, field in flags) for field, setting in _PUBLIC.items()),
+        *(_option(name, FORMER[field], field in flags) for field, name in _FORMER_OPTIONS.items()),
         click.Option(
             [FILE_FLAG, "file"],
             type=Value(parsers.path, "FILE"),
@@ -129,15 +134,27 @@ def options(flags: Collection[str] = frozenset(_PUBLIC)) -> list[click.Parameter
 
 def from_context(context: click.Context) -> RawSettings:
     """Return the settings that a command with these options received."""
-    sources = {field: context.get_parameter_source(field) for field in _PUBLIC}
+    names = {field: _deciding_option(context, field) for field in _PUBLIC}
+    sources = {field: context.get_parameter_source(name) for field, name in names.items()}
     return RawSettings(
-        values={field: context.params[field] for field in sources},
+        values={field: context.params[name] for field, name in names.items()},
         flags=frozenset(field for field, source in sources.items() if source is ParameterSource.COMMANDLINE),
         defaults=frozenset(field for field, source in sources.items() if source is ParameterSource.DEFAULT),
         environment=dict(os.environ),
         file=context.params["file"],
         file_origin=_origin(next(param for param in context.command.params if param.name == "file"), context),
+        warnings=tuple(
+            f"{FORMER[field].flag} {former_warning(SETTINGS[field].flag, has_both=names[field] == field)}"
+            for field, name in _FORMER_OPTIONS.items()
+            if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
+        ),
     )
+
+
+def _deciding_option(context: click.Context, field: str) -> str:
+    """Return the name of the option whose value counts: a flag before a variable, then the current name."""
+    names = (field, _FORMER_OPTIONS.get(field, field))
+    return min(names, key=lambda name: _PRECEDENCE.index(context.get_parameter_source(name)))
 
 
 def help_text(setting: Setting) -> str:
@@ -239,6 +256,7 @@ def _option(field: str, setting: Setting, has_flag: bool) -> click.Option:
         envvar=list(setting.variables),
         multiple=setting.repeat,
         help=help_text(setting),
+        hidden=field not in SETTINGS,
         **value_type,
     )
 

@@ -28,7 +28,16 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import build_agent, build_seed
 from nomad_exporter.config.parsers import name, one_of, parse_setting
-from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting, Settings
+from nomad_exporter.config.settings import (
+    AGENT,
+    DISCOVER,
+    FORMER,
+    SECTIONS,
+    SETTINGS,
+    Setting,
+    Settings,
+    former_warning,
+)
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, AgentKey, name_in_region
 from nomad_exporter.nomad.models import Role
@@ -48,6 +57,7 @@ AgentEntries = Mapping[str, "Node"]
 
 _SECTIONS = [section for section in SECTIONS if section not in (AGENT, DISCOVER)]
 _FIELDS = {(setting.section, setting.key): field for field, setting in SETTINGS.items()}
+_FORMER_FIELDS = {(setting.section, setting.key): field for field, setting in FORMER.items()}
 _OVERRIDDEN_BY = {"token": "token_file", "token_file": "token"}
 """A token of the agent overrides a default token file, and a token file of the agent a default token."""
 
@@ -71,6 +81,8 @@ class File:
     """None if the file lists no agents."""
     seeds: tuple[AgentEntries, ...] | None = None
     """The entries of ``discover``; None if there is no such key."""
+    warnings: tuple[str, ...] = ()
+    """About former names of keys."""
 
     @property
     def keys(self) -> frozenset[str]:
@@ -88,7 +100,7 @@ def read(path: Path | None) -> File:
     from nomad_exporter.config import yaml
 
     top = yaml.read(path).entries({"agents", DISCOVER, "defaults", *_SECTIONS})
-    nodes = _setting_nodes(top)
+    nodes, warnings = _setting_nodes(top)
     if "defaults" in top and top.keys().isdisjoint(("agents", DISCOVER)):
         top["defaults"].fail("has no effect without agents")
     settings = {field: _parse(field, node) for field, node in nodes.items()}
@@ -98,16 +110,27 @@ def read(path: Path | None) -> File:
     for key in ("agents", DISCOVER):
         if key in top and not (agents or seeds):
             top[key].fail("must list at least one agent")
-    return File(settings, nodes, agents or None, seeds or None)
+    return File(settings, nodes, agents or None, seeds or None, warnings)
 
 
-def _setting_nodes(top: Mapping[str, Node]) -> Mapping[str, Node]:
-    return {
-        _FIELDS[section, key]: node
+def _setting_nodes(top: Mapping[str, Node]) -> tuple[Mapping[str, Node], tuple[str, ...]]:
+    """Return the node of each setting by field, and a warning for each former name."""
+    nodes = {
+        (section, key): node
         for section in _SECTIONS
         if section in top
-        for key, node in top[section].entries({key for of, key in _FIELDS if of == section}).items()
+        for key, node in top[section].entries(_keys(_FIELDS, section), _keys(_FORMER_FIELDS, section)).items()
     }
+    current = {_FIELDS[key]: node for key, node in nodes.items() if key in _FIELDS}
+    former = {_FORMER_FIELDS[key]: node for key, node in nodes.items() if key in _FORMER_FIELDS}
+    warnings = tuple(
+        node.describe(former_warning(SETTINGS[field].key, has_both=field in current)) for field, node in former.items()
+    )
+    return former | current, warnings
+
+
+def _keys(fields: Mapping[tuple[str, str], str], section: str) -> set[str]:
+    return {key for of, key in fields if of == section}
 
 
 def _list_entries(top: Mapping[str, Node], key: str, keys: Set[str]) -> tuple[AgentEntries, ...]:
@@ -217,11 +240,11 @@ _FILE_ONLY: Mapping[str, tuple[str, Callable[[Node], Any]]] = {
 }
 """The keys of an agent that are no settings, each with the field of ``Agent`` and its parser."""
 
-AGENT_KEYS = {key for section, key in _FIELDS if section == AGENT} | _FILE_ONLY.keys()
+AGENT_KEYS = _keys(_FIELDS, AGENT) | _FILE_ONLY.keys()
 DEFAULTS_KEYS = AGENT_KEYS - {"name", "address"}
 """The keys of an agent, and those that ``defaults`` can set for all agents."""
 
-SEED_KEYS = (AGENT_KEYS | {key for section, key in _FIELDS if section == DISCOVER}) - {DISCOVER, "role"}
+SEED_KEYS = (AGENT_KEYS | _keys(_FIELDS, DISCOVER)) - {DISCOVER, "role"}
 """The keys of an entry of ``discover``."""
 
 

@@ -24,11 +24,13 @@ from nomad_exporter.config.settings import (
     DISCOVER,
     FILE_FLAG,
     FILE_VARIABLE,
+    FORMER,
     PREFIX,
     SETTINGS,
     TASK_ADDRESS,
     Setting,
     Settings,
+    former_warning,
 )
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
@@ -60,6 +62,8 @@ class RawSettings:
     file: Path | None = None
     file_origin: str = FILE_FLAG
     """The flag or the variable that names the file."""
+    warnings: tuple[str, ...] = ()
+    """About former names of flags."""
 
     def origins(self, field: str) -> list[str]:
         """Return the flag, or else the variables, that set ``field``; the first one counts."""
@@ -94,7 +98,7 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         settings = Settings(**{**raw.values, **secrets, **from_file})
         agents, seeds, about_agents = _build_fleet(raw, file, settings, host_name, get_node_name)
         exposures = exposure_warnings((*agents, *(seed.agent for seed in seeds if seed.agent not in agents)))
-        warnings = (*variable_warnings(raw.environment), *about_agents, *exposures)
+        warnings = (*raw.warnings, *variable_warnings(raw.environment), *file.warnings, *about_agents, *exposures)
         own = agents[0].name if agents and seeds and not file.seeds else ""
         return replace(
             build_config(settings, agents, warnings), seeds=seeds, own_agent=own, file=raw.file, keys=file.keys
@@ -273,18 +277,22 @@ _MEANT: Mapping[str, str] = {
 }
 """The variable to set, by the exporter's own variable of each setting: for a secret, which has none, Nomad's."""
 
+_RENAMED = {former.own_variable: SETTINGS[field].own_variable for field, former in FORMER.items()}
+
 _OF_SERVICE = re.compile(r"(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)")
 """What follows the prefix in the variables that Kubernetes sets for a service called nomad-exporter, or so."""
 
 
 def variable_warnings(environment: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each variable of the exporter that no setting has, with the variable that is meant."""
+    """Yield a warning for each unknown or former variable of the exporter, with the variable that is meant."""
     for name, value in environment.items():
         # NOMAD_EXPORTER_PORT is a URL if Kubernetes has set it, and a number if a user meant to set the port.
         is_of_service = bool(_OF_SERVICE.fullmatch(name.removeprefix(PREFIX))) or (
             name.endswith("_PORT") and "://" in value
         )
-        if name.startswith(PREFIX) and _MEANT.get(name) != name and not is_of_service:
+        if current := _RENAMED.get(name):
+            yield f"{name} {former_warning(current, has_both=bool(environment.get(current)))}"
+        elif name.startswith(PREFIX) and _MEANT.get(name) != name and not is_of_service:
             # Without the common prefix, which would make all names similar.
             known = {other.removeprefix(PREFIX): variable for other, variable in _MEANT.items()}
             found = get_close_matches(name.removeprefix(PREFIX), known, 1, 0.7)

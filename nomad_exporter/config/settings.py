@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, TypeVar, cast
@@ -384,3 +384,14 @@ class Settings:
 
 SETTINGS: dict[str, Setting] = {entry.name: entry.metadata["setting"] for entry in fields(Settings)}
 """The setting of each field of ``Settings``, in the order of the help."""
+
+FORMER: Mapping[str, Setting] = {
+    field: replace(SETTINGS[field], name=name)
+    for field, name in (("failure_threshold", "verdict.attempts"), ("max_leader_contact", "verdict.max-contact"))
+}
+"""Settings under their former names, by field. Flag, variable and key still work, but no help lists them."""
+
+
+def former_warning(current: str, *, has_both: bool) -> str:
+    """Return what to say after a former name, given the ``current`` name of the same flag, variable or key."""
+    return f"is ignored: its current name {current} is also set" if has_both else f"is deprecated; use {current}"

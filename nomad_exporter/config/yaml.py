@@ -77,8 +77,8 @@ class Node:
         """Return the items of a list, or a single value as the only item."""
         return [self] if isinstance(self.node, yaml.ScalarNode) and not self.is_empty else self.items()
 
-    def entries(self, known: Collection[str] | None = None) -> dict[str, Node]:
-        """Return the values of a mapping by key; if ``known`` is set, other keys are refused."""
+    def entries(self, known: Collection[str] | None = None, hidden: Collection[str] = ()) -> dict[str, Node]:
+        """Return the values of a mapping by key; if ``known`` is set, other keys are refused unless ``hidden``."""
         if not isinstance(self.node, yaml.MappingNode):
             self.fail("must be a mapping of keys to values")
         entries: dict[str, Node] = {}
@@ -89,7 +89,7 @@ class Node:
             entry = Node(value, self.file, f"{self.key}.{shown}" if self.key else shown)
             if name in entries:
                 Node(key, self.file, entry.key).fail("duplicate key")
-            if known is not None and name not in known:
+            if known is not None and name not in known and name not in hidden:
                 Node(key, self.file, entry.key).fail(_explain_unknown(name, known))
             entries[name] = entry
         return entries

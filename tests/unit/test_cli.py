@@ -703,3 +703,43 @@ def test_metrics_of_the_exporter_leave_no_files(tmp_path: Path) -> None:
         exporter.get("/metrics")
 
     assert [*tmp_path.iterdir()] == []
+
+
+# Former names.
+
+OLD, NEW = "NOMAD_EXPORTER_VERDICT_ATTEMPTS", "NOMAD_EXPORTER_VERDICT_FAILURE_THRESHOLD"
+
+
+@pytest.mark.parametrize(
+    ("given", "warning"),
+    [
+        (("--verdict.attempts=7", {NEW: "2"}, ""), "--verdict.attempts is deprecated; use --verdict.failure-threshold"),
+        (("", {OLD: "7"}, "failure_threshold: 2"), f"{OLD} is deprecated; use {NEW}"),
+        (("", {}, "attempts: 7"), ":2: verdict.attempts: is deprecated; use failure_threshold"),
+        (("--verdict.failure-threshold=7 --verdict.attempts=2", {}, ""), "--verdict.attempts is ignored"),
+        (("", {NEW: "7", OLD: "2"}, ""), f"{OLD} is ignored: its current name {NEW} is also set"),
+        (("", {}, "failure_threshold: 7, attempts: 2"), "verdict.attempts: is ignored"),
+    ],
+)
+def test_former_name_yields_only_to_the_current_one_beside_it(
+    load: LoadArguments,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    given: tuple[str, dict[str, str], str],
+    warning: str,
+) -> None:
+    flags, variables, keys = given
+    (tmp_path / "f.yml").write_text(f"agents: [{{address: 'http://a:1'}}]\nverdict: {{{keys}}}")
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+
+    config = load(*flags.split(), f"--config.file={tmp_path}/f.yml")
+
+    assert config.thresholds.failure_threshold == 7
+    assert warning in only_line("\n".join(config.warnings))
+
+
+def test_former_name_is_in_its_error_and_not_in_the_help(load: LoadArguments) -> None:
+    assert load("--verdict.max-contact=7s").thresholds.max_leader_contact == 7
+    assert error_of("--verdict.max-contact=7").startswith("--verdict.max-contact must be a duration")
+    assert "max-contact" not in click.Context(command()).get_help()

@@ -8,8 +8,9 @@ from itertools import chain, product
 import click
 
 from nomad_exporter import cli, logs
+from nomad_exporter.cli_options import EnvOnlyOption
 from nomad_exporter.config import file, web_file
-from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, SETTINGS
+from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES, DISCOVERY, OMITTED_TARGETS
@@ -41,13 +42,15 @@ from tools.rules import load_alerts, load_rules
 
 # Settings.
 
+_ALL_NAMES = (*SETTINGS.values(), *FORMER.values())
+
 
 def flags() -> Iterator[str]:
     """Yield the flags and the arguments of each command, with what they accept."""
     commands = {"nomad-exporter": cli.command(), **{name: lazy.load() for name, lazy in cli.COMMANDS.items()}}
     for name, command in commands.items():
         for parameter in command.get_params(click.Context(command, **command.context_settings)):
-            if not getattr(parameter, "hidden", False):
+            if not isinstance(parameter, EnvOnlyOption):
                 yield from (f"{name} {usage}" for usage in _usages(parameter))
 
 
@@ -58,7 +61,7 @@ def _usages(parameter: click.Parameter) -> list[str]:
 
 
 def variables() -> Iterator[str]:
-    return chain([FILE_VARIABLE], *(setting.variables for setting in SETTINGS.values()))
+    return chain([FILE_VARIABLE], *(setting.variables for setting in _ALL_NAMES))
 
 
 def file_keys() -> Iterator[str]:
@@ -66,7 +69,7 @@ def file_keys() -> Iterator[str]:
     yield from (f"discover[].{key}" for key in file.SEED_KEYS)
     yield from (f"defaults.{key}" for key in file.DEFAULTS_KEYS)
     yield from (
-        f"{setting.section}.{setting.key}" for setting in SETTINGS.values() if setting.section not in (AGENT, DISCOVER)
+        f"{setting.section}.{setting.key}" for setting in _ALL_NAMES if setting.section not in (AGENT, DISCOVER)
     )
 
 
