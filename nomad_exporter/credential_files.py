@@ -11,6 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from nomad_exporter.file_formats import CERTIFICATE, PRIVATE_KEY, find_pem_cause
+
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """Error numbers that the exporter's own machine causes, never an agent and no file."""
 
@@ -31,6 +33,13 @@ _CONTENTS: Mapping[str, str] = {
 }
 """What the path in a setting must lead to."""
 
+_PEM_BLOCKS: Mapping[str, tuple[str, bytes]] = {
+    "ca_file": ("a CA certificate", CERTIFICATE),
+    "cert_file": ("a certificate", CERTIFICATE),
+    "key_file": ("a private key", PRIVATE_KEY),
+}
+"""Name and label of what the PEM file of a setting must hold."""
+
 
 class CredentialError(Exception):
     """A token, CA, certificate or key file that cannot be used.
@@ -41,6 +50,7 @@ class CredentialError(Exception):
     """
 
     def __init__(self, path: Path | None, problem: str, setting: str = "") -> None:
+        self.setting = setting
         is_in_memory = path is not None and path.parent == _IN_MEMORY
         # A path that does not exist may be the secret itself, set instead of the path of its file.
         self.file = str(path) if path and not is_in_memory and os.path.lexists(path) else ""
@@ -71,10 +81,10 @@ def _file_in_memory() -> IO[bytes]:
     return tempfile.TemporaryFile(dir="/dev/shm")
 
 
-def read(path: Path, setting: str = "token_file") -> str:
-    """Return the text of a credential file without leading and trailing white space. Raises CredentialError."""
+def read(path: Path) -> str:
+    """Return the text of a token file without leading and trailing white space. Raises CredentialError."""
     try:
-        return _read_bytes(path, setting).decode().strip()
+        return _read_bytes(path, "token_file").decode().strip()
     except UnicodeDecodeError:
         raise CredentialError(path, "not UTF-8 text") from None
 
@@ -93,46 +103,68 @@ def _read_bytes(path: Path, setting: str) -> bytes:
 
 def load_ca_file(context: ssl.SSLContext, path: Path) -> None:
     """Trust the CA certificates in a PEM file. Raises CredentialError."""
-    _read_bytes(path, "ca_file")  # OpenSSL would read a device such as /dev/zero without an end.
+    content = _read_bytes(path, "ca_file")  # OpenSSL would read a device such as /dev/zero without an end.
     try:
         context.load_verify_locations(path)
     except ssl.SSLError:
-        raise CredentialError(path, "not a CA certificate in PEM format") from None
+        raise _not_pem(path, content, "ca_file") from None
     except OSError as error:
         raise _unusable(path, error, "ca_file") from None
 
 
 def load_key_pair(context: ssl.SSLContext, cert_file: Path, key_file: Path) -> None:
     """Use a certificate and its private key, both in PEM format. Raises CredentialError."""
-    check_certificate(cert_file)
-    check_key(key_file)
+    certificate, key = _read_pem(cert_file, "cert_file"), check_key(key_file)
     try:
         context.load_cert_chain(cert_file, key_file, password=_no_passphrase)
     except ssl.SSLError as error:
-        problem = "does not belong to" if error.reason in _MISMATCHES else "cannot be loaded with"
-        key = "the key" if key_file.parent == _IN_MEMORY else f"the key {key_file.name}"
-        raise CredentialError(cert_file, f"{problem} {key}") from None
+        if problem := _REFUSALS.get(error.reason):
+            name = "the key" if key_file.parent == _IN_MEMORY else f"the key {key_file.name}"
+            raise CredentialError(cert_file, problem.format(name)) from None
+        # OpenSSL does not say which of the two files it cannot parse.
+        if _has_certificates(cert_file):
+            raise _not_pem(key_file, key, "key_file") from None
+        raise _not_pem(cert_file, certificate, "cert_file") from None
     except OSError as error:
         raise _unusable(cert_file, error, "cert_file") from None
 
 
-_MISMATCHES = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
-"""OpenSSL's reason codes for a certificate and a key that are no pair; the last one if their types differ."""
+_REFUSALS: Mapping[str, str] = {
+    **dict.fromkeys(("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"), "does not belong to {}"),
+    **dict.fromkeys(("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL"), "has too short a key; RSA needs 2048 bits"),
+    "CA_MD_TOO_WEAK": "is signed with a weak hash; issue it with SHA-256",
+    "UNKNOWN_CERTIFICATE_TYPE": "cannot be loaded with {}",
+}
+"""The problem of a well-formed certificate, by OpenSSL's reason code; ``{}`` is the key."""
 
 
-def check_certificate(path: Path) -> None:
-    """Raise CredentialError unless the file holds a certificate in PEM format."""
-    if "CERTIFICATE-----" not in read(path, "cert_file"):
-        raise CredentialError(path, "not a certificate in PEM format")
+def _has_certificates(path: Path) -> bool:
+    try:
+        load_ca_file(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), path)
+    except CredentialError:
+        return False
+    return True
 
 
-def check_key(path: Path) -> None:
-    """Raise CredentialError unless the file holds a private key in PEM format that needs no passphrase."""
-    text = read(path, "key_file")
-    if "PRIVATE KEY-----" not in text:
-        raise CredentialError(path, "not a private key in PEM format")
-    if "BEGIN ENCRYPTED" in text or "4,ENCRYPTED" in text:
+def check_key(path: Path) -> bytes:
+    """Return the content of a file. Raises CredentialError unless it is a PEM private key without a passphrase."""
+    content = _read_pem(path, "key_file")
+    if b"BEGIN ENCRYPTED" in content or b"4,ENCRYPTED" in content:
         raise CredentialError(path, "key is encrypted; remove its passphrase (openssl pkey -in FILE -out NEW_FILE)")
+    return content
+
+
+def _read_pem(path: Path, setting: str) -> bytes:
+    content, (_, label) = _read_bytes(path, setting), _PEM_BLOCKS[setting]
+    if label not in content:
+        raise _not_pem(path, content, setting)
+    return content
+
+
+def _not_pem(path: Path, content: bytes, setting: str) -> CredentialError:
+    name, label = _PEM_BLOCKS[setting]
+    cause = find_pem_cause(content, label)
+    return CredentialError(path, f"not {name} in PEM format" + (f": {cause}" if cause else ""), setting)
 
 
 def _unusable(path: Path, error: OSError, setting: str) -> Exception:

@@ -236,8 +236,10 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, No
             try:
                 function(*arguments)
             except CredentialError as error:
-                node = (entries[index] if entries else {}).get(SETTINGS[field].key)
-                located = DocumentError(node.describe(str(error))) if node else ConfigError(field, str(error))
+                # A damaged key shows only when it is loaded with its certificate.
+                culprit = "key_file" if error.setting == "key_file" else field
+                node = (entries[index] if entries else {}).get(SETTINGS[culprit].key)
+                located = DocumentError(node.describe(str(error))) if node else ConfigError(culprit, str(error))
                 raise located from None
 
 

@@ -162,11 +162,11 @@ def _verify_clients(context: ServerContext, tls: ServerTls) -> None:
 
 @contextmanager
 def _naming(field: str) -> Iterator[None]:
-    """Raise TlsError for ``field`` if a credential cannot be used within the block."""
+    """Raise TlsError for ``field``, or for a key at fault, if a credential cannot be used within the block."""
     try:
         yield
     except CredentialError as error:
-        raise TlsError(field, str(error)) from None
+        raise TlsError("key" if error.setting == "key_file" else field, str(error)) from None
 
 
 def is_allowed(connection: ssl.SSLObject) -> bool:

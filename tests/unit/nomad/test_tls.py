@@ -225,13 +225,15 @@ def test_key_of_another_type_is_rejected(tmp_path: Path, client_files: tuple[Pat
 
 def test_swapped_certificate_and_key_are_rejected(client_files: tuple[Path, Path]) -> None:
     cert_file, key_file = client_files
-    with pytest.raises(CredentialError, match=f"^{key_file}: not a certificate in PEM format$"):
+    with pytest.raises(CredentialError, match=f"^{key_file}: not a certificate in PEM format: it holds a private key$"):
         context(Tls(skip_verify=True, cert_file=key_file, key_file=cert_file))
 
 
 def test_file_that_is_no_key_is_rejected(client_files: tuple[Path, Path]) -> None:
     cert_file, _ = client_files
-    with pytest.raises(CredentialError, match=f"^{cert_file}: not a private key in PEM format$"):
+    with pytest.raises(
+        CredentialError, match=f"^{cert_file}: not a private key in PEM format: it holds a certificate$"
+    ):
         context(Tls(skip_verify=True, cert_file=cert_file, key_file=cert_file))
 
 
