@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from nomad_exporter.file_formats import CERTIFICATE, PRIVATE_KEY, find_pem_cause
+from nomad_exporter.file_formats import CERTIFICATE, PRIVATE_KEY, decode, find_pem_cause
 
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """Error numbers that the exporter's own machine causes, never an agent and no file."""
@@ -84,7 +84,7 @@ def _file_in_memory() -> IO[bytes]:
 def read(path: Path) -> str:
     """Return the text of a token file without leading and trailing white space. Raises CredentialError."""
     try:
-        return _read_bytes(path, "token_file").decode().strip()
+        return decode(_read_bytes(path, "token_file")).strip()
     except UnicodeDecodeError:
         raise CredentialError(path, "not UTF-8 text") from None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import re
 from collections.abc import Mapping
 
@@ -40,3 +41,8 @@ def find_pem_cause(content: bytes, label: bytes) -> str:
     causes = (cause for pattern, cause in _PEM_CAUSES.items() if re.search(pattern, content, re.DOTALL))
     others = (text for other, text in _PEM_CONTENTS.items() if other in content)
     return next(causes, "its content is damaged" if label in content else next(others, ""))
+
+
+def decode(content: bytes) -> str:
+    """Return a text in UTF-8, or in the UTF-16 of PowerShell, without byte order mark. Raises UnicodeDecodeError."""
+    return content.decode("utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")

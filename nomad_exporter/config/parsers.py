@@ -112,8 +112,8 @@ def secret(text: str) -> Secret:
 
 
 def token(text: str) -> Secret:
-    """Return a token without white space around it, as in a token file."""
-    stripped = text.strip()
+    """Return a token without a byte order mark and white space around it, as in a token file."""
+    stripped = text.removeprefix("\ufeff").strip()
     if not (stripped.isascii() and stripped.isprintable()):
         raise ValueError("must be one line of printable ASCII")
     return Secret(stripped)

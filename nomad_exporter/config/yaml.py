@@ -16,6 +16,7 @@ import yaml
 
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
 from nomad_exporter.config.parsers import mask_unless_word, parse_setting
+from nomad_exporter.file_formats import decode
 
 # YAML's own conversions never happen (``no`` is false, ``12:30:00`` is 45000): the parser of a setting reads its text.
 
@@ -121,7 +122,7 @@ def _text(file: Path) -> str:
     if len(content) > MAX_BYTES:
         raise DocumentError(f"{file}: must be a configuration of at most {MAX_BYTES >> 20} MiB")
     try:
-        return content.decode("utf-8-sig")
+        return decode(content)
     except UnicodeDecodeError:
         raise DocumentError(f"{file}: not valid UTF-8") from None
 

@@ -18,10 +18,12 @@ from cryptography.hazmat.primitives.serialization import (
     pkcs12,
 )
 
+from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.load import check_credentials
 from nomad_exporter.file_formats import CERTIFICATE, find_pem_cause
 from nomad_exporter.nomad.agent import Address, Agent, Tls
+from nomad_exporter.nomad.tls import read_token
 from nomad_exporter.server.tls import ServerTls, TlsError, build_context
 
 CA = trustme.CA()
@@ -65,3 +67,11 @@ def test_other_formats_have_the_command_that_converts_them() -> None:
 
     for command, content in contents.items():
         assert f"openssl {command}" in find_pem_cause(content, CERTIFICATE)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_byte_order_mark_is_no_part_of_a_token_or_a_document(tmp_path: Path, encoding: str) -> None:
+    file, text = tmp_path / "file", "\ufeffabc\r\n"
+    file.write_bytes(text.encode(encoding))
+
+    assert read_token(file) == yaml.read(file).text() == parsers.token(text).reveal() == "abc"
