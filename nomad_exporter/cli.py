@@ -194,10 +194,10 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
 def _check_config(config: Config, file: File) -> int:
     from nomad_exporter.config.watch import load_web_config
 
-    check_credentials(config.agents, file.agents)
-    check_credentials([seed.agent for seed in config.seeds], file.seeds)
+    about_tokens = check_credentials(config.agents, file.agents)
+    about_tokens += check_credentials([seed.agent for seed in config.seeds], file.seeds)
     web = load_web_config(config.server.web_config_file)
-    print_warnings((*config.warnings, *web.errors, *web.warnings))
+    print_warnings((*config.warnings, *dict.fromkeys(about_tokens), *web.errors, *web.warnings))
     seeds = [f"the region of {seed.agent.address}" for seed in config.seeds]
     agents = format_list([*seeds, *(f"{agent.name} at {agent.address}" for agent in config.agents)])
     summary = f"monitoring {agents}; serving on {', '.join(map(str, config.server.listen))}"

@@ -19,7 +19,7 @@ from msgspec import structs
 from nomad_exporter.clock import Clock, Instant, now
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sockets import Network
@@ -43,10 +43,10 @@ Connect = Callable[[Agent], Wire]
 
 
 def poll_agents(
-    agents: Iterable[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float
+    agents: Iterable[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float, warn: Warn
 ) -> Sequence[Snapshot]:
     """Poll the ``agents`` within ``seconds``, and of the ``configured`` ones those that the answers depend on."""
-    credentials, network, deadline = SharedCredentials(), Network(), now() + seconds
+    credentials, network, deadline = SharedCredentials(warn=warn), Network(), now() + seconds
     connect = cache(lambda agent: Transport(agent, credentials, network))
     fleet = collect({agent: connect(agent) for agent in agents}, sources, now, seconds)
     fleet = identify(fleet, connect, now, deadline)

@@ -12,6 +12,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import cache
 from typing import Any
 
 import click
@@ -192,16 +193,17 @@ def _check(
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
     sources, search = reports.required_sources(question, config.thresholds), Search(listed, seeds)
+    print_once = cache(lambda warning: print_warnings([warning]))
 
     def to_poll(agents: Iterable[Agent]) -> list[Agent]:
         return [agent for agent in agents if question == Question.QUORUM or not names or agent.name in names]
 
     def attempt(limit: float) -> reports.Result:
-        remaining = search.run(min(seconds, limit))
+        remaining = search.run(min(seconds, limit), print_once)
         if gap := search.find_gap(question, names):
             return reports.Result([gap])
         _require_agents(names, search.agents)
-        fleet = poll_agents(to_poll(search.agents), search.agents, sources, remaining)
+        fleet = poll_agents(to_poll(search.agents), search.agents, sources, remaining, print_once)
         return reports.check(question, fleet, names, clock.now(), config.thresholds)
 
     if wait_seconds is None:

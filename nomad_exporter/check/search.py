@@ -13,7 +13,7 @@ from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import Round
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -31,11 +31,11 @@ class Search:
         self._listed = self.agents = listed
         self._discoveries = [with_seeds(None, own) for own in by_cluster(seeds).values()]
 
-    def run(self, seconds: float) -> float:
+    def run(self, seconds: float, warn: Warn) -> float:
         """Discover all clusters at the same time, and return how many of ``seconds`` are left."""
         if not self._discoveries:
             return seconds
-        began, credentials, network = now(), SharedCredentials(), Network()
+        began, credentials, network = now(), SharedCredentials(warn=warn), Network()
         means = Round(
             connect=lambda agent: closing(Transport(agent, credentials, network)),
             clock=now,

@@ -34,6 +34,7 @@ from nomad_exporter.config.settings import (
 )
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
+from nomad_exporter.nomad.token_form import token_warning
 from nomad_exporter.verdicts.verdict import format_list
 
 if TYPE_CHECKING:
@@ -159,11 +160,13 @@ def _build_fleet(
         agents = config_file.build_agents(file.agents or (), settings, host_name)
         seeds = config_file.build_seeds(file.seeds or (), settings, host_name)
         about_seeds = file_warnings(file.seeds or (), [seed.agent for seed in seeds])
-        return agents, seeds, (*_ignored_settings(raw), *file_warnings(file.agents or (), agents), *about_seeds)
+        about_agents = file_warnings(file.agents or (), agents)
+        # Each only once: a default applies to many agents.
+        return agents, seeds, dict.fromkeys((*_ignored_settings(raw), *about_agents, *about_seeds))
     if settings.discover:
         agent, _ = _build_default_agent(raw, settings, host_name, lambda agent: agent.name)
         agents = (agent,) if settings.agent_name else ()
-        return agents, (build_seed(settings, agent),), default_agent_warnings(settings, raw.origins)
+        return agents, (build_seed(settings, agent),), default_agent_warnings(agent, settings, raw.origins)
     agents, warnings = _default_agent(raw, settings, host_name, get_node_name)
     return agents, (), warnings
 
@@ -178,7 +181,7 @@ def _default_agent(
     agent, warnings = _build_default_agent(raw, settings, host_name, get_node_name)
     # The file may have lost its agents.
     about_file = (f"{raw.file} lists no agents: monitoring only {agent.name} at {agent.address}",) if raw.file else ()
-    return (agent,), (*about_file, *warnings, *default_agent_warnings(settings, raw.origins))
+    return (agent,), (*about_file, *warnings, *default_agent_warnings(agent, settings, raw.origins))
 
 
 def _build_default_agent(
@@ -218,8 +221,8 @@ def _ignored_settings(raw: RawSettings) -> Iterator[str]:
 # Credential files.
 
 
-def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, Node]] | None = None) -> None:
-    """Read the credential files of ``agents``, each once.
+def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, Node]] | None = None) -> list[str]:
+    """Read the credential files of ``agents``, each once, and return warnings about them.
 
     ``entries`` are the entries of the same agents in the configuration file, if the file lists them. Raises
     ConfigError or DocumentError, which name the setting whose file cannot be used.
@@ -227,6 +230,7 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, No
     from nomad_exporter.credential_files import CredentialError  # Imported here: ``--help`` needs no TLS.
 
     checked: set[_Check] = set()
+    warnings = []
     for index, agent in enumerate(agents):
         for field, check in _credential_checks(agent):
             if check in checked:
@@ -234,13 +238,16 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, No
             checked.add(check)
             function, arguments = check
             try:
-                function(*arguments)
+                content = function(*arguments)
             except CredentialError as error:
                 # A damaged key shows only when it is loaded with its certificate.
                 culprit = "key_file" if error.setting == "key_file" else field
                 node = (entries[index] if entries else {}).get(SETTINGS[culprit].key)
                 located = DocumentError(node.describe(str(error))) if node else ConfigError(culprit, str(error))
                 raise located from None
+            if field == "token_file" and (warning := token_warning(str(content))):
+                warnings.append(f"{agent.credentials.token_file} {warning}")
+    return warnings
 
 
 _Check = tuple[Callable[..., object], tuple[Any, ...]]
@@ -302,8 +309,10 @@ def variable_warnings(environment: Mapping[str, str]) -> Iterator[str]:
             yield f"{name} is ignored: unknown variable{hint}"
 
 
-def default_agent_warnings(settings: Settings, origins: Callable[[str], list[str]]) -> Iterator[str]:
-    """Yield warnings about the URLs of the default agent; ``origins`` returns what has set a field."""
+def default_agent_warnings(agent: Agent, settings: Settings, origins: Callable[[str], list[str]]) -> Iterator[str]:
+    """Yield warnings about the token and the URLs of the default agent; ``origins`` returns what has set a field."""
+    if warning := _about_token(agent.credentials):
+        yield f"{''.join(origins('token'))} {warning}"
     if not settings.address.has_port:
         yield f"{''.join(origins('address')[:1])} {_no_port(settings.address.address)}"
     urls = {"address": settings.address, "proxy": settings.proxy}
@@ -323,8 +332,15 @@ def file_warnings(listed: Sequence[AgentEntries], agents: Sequence[Agent]) -> It
         node, address = entries["address"], agent.address
         if address.port in _PORTS_OF_SCHEMES and not agent_url(node.text()).has_port:
             yield node.describe(_no_port(address))
+        if warning := _about_token(agent.credentials):
+            yield entries["token"].describe(warning)
         if first.setdefault(address, agent) is not agent:
             yield node.describe(f"is also the address of {first[address].name}: one agent is polled and counted twice")
+
+
+def _about_token(credentials: Credentials) -> str:
+    """Return the warning about a token that is in use and in no file of its own; empty if there is none."""
+    return token_warning(credentials.token.reveal()) if credentials.token and not credentials.token_file else ""
 
 
 def exposure_warnings(agents: Sequence[Agent]) -> Iterator[str]:

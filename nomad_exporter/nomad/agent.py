@@ -33,7 +33,7 @@ class Secret:
     _text: str = field(repr=False)
 
     def reveal(self) -> str:
-        """Return the text, for request headers only."""
+        """Return the text, for request headers and checks of its form only."""
         return self._text
 
     def to_header(self) -> str:

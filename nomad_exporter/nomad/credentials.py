@@ -21,6 +21,7 @@ from nomad_exporter.nomad import tls
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.blocking import BlockingCalls
 from nomad_exporter.nomad.sockets import Waiting
+from nomad_exporter.nomad.token_form import token_warning
 
 TLS_SECONDS = 1.0
 """How often certificates and keys are compared with those that were read."""
@@ -39,6 +40,9 @@ MAX_READS = 256
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
+
+Warn = Callable[[str], None]
+"""Shows a warning to the user."""
 
 _log = logs.get_logger(__name__)
 
@@ -111,6 +115,7 @@ class SharedCredentials:
 
     ``waiting`` returns the context of a block in which a thread waits for a file. Files in use are checked every
     ``token_seconds`` and ``tls_seconds``; a poll with a good value waits for that for ``patience`` seconds at most.
+    ``warn`` is called once for each new content of a token file that has no token's form.
     """
 
     def __init__(
@@ -119,10 +124,18 @@ class SharedCredentials:
         token_seconds: float = TOKEN_SECONDS,
         tls_seconds: float = TLS_SECONDS,
         patience: float = PATIENCE_SECONDS,
+        warn: Warn = _log.warning,
     ) -> None:
-        self._tokens = _Reloading[Path, str](lambda file, _: tls.read_token(file), waiting, token_seconds, patience)
+        self._warn = warn
+        self._tokens = _Reloading[Path, str](self._read_token, waiting, token_seconds, patience)
         # One with the system's root certificates takes 900 kB.
         self._trusts = _Reloading[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
+
+    def _read_token(self, file: Path, previous: str | None) -> str:
+        token = tls.read_token(file)
+        if token != previous and (warning := token_warning(token)):
+            self._warn(f"{file} {warning}")
+        return token
 
     def token(self, file: Path, deadline: float, at_once: bool = False) -> str:
         """Return the token in a file before ``deadline``, the newest one if ``at_once``. Raises CredentialError."""

@@ -62,7 +62,8 @@ def node_name(agent: Agent) -> str:
 
     Both are the same for every exporter that runs on the node.
     """
-    transport = Transport(agent, SharedCredentials(), Network())
+    # The log does not exist yet, and the first poll warns of the same file.
+    transport = Transport(agent, SharedCredentials(warn=lambda _: None), Network())
     began = clock.now()
     answer = SELF.poll(transport.get, clock.now, SECONDS)
     remaining = SECONDS - clock.now().since(began)

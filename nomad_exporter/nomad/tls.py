@@ -96,6 +96,8 @@ def read_token(path: Path) -> str:
     token = read(path)
     if not token:
         raise CredentialError(path, "file is empty")
+    if "\n" in token and "SecretID" in token.replace(" ", ""):
+        raise CredentialError(path, "must hold only the Secret ID, not the whole output of nomad acl")
     if not (token.isascii() and token.isprintable()):
         raise CredentialError(path, "must be one line of printable ASCII")
     return token

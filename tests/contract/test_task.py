@@ -50,7 +50,7 @@ class UnixAgent(RecordedAgent):
 @pytest.fixture
 def secrets(tmp_path: Path) -> Path:
     """Return the secrets directory of the task, with the token that Nomad renews."""
-    (tmp_path / "nomad_token").write_text("renewed-1")
+    (tmp_path / "nomad_token").write_text("eyJh.renewed.1")
     return tmp_path
 
 
@@ -89,11 +89,11 @@ def test_renewed_token_takes_precedence_over_the_variable(
     with running(env=task) as exporter:
         exporter.wait_for_line("agent is up")
         before = agent.tokens
-        (secrets / "nomad_token").write_text("renewed-2")
-        eventually(lambda: "renewed-2" in agent.tokens)
+        (secrets / "nomad_token").write_text("eyJh.renewed.2")
+        eventually(lambda: "eyJh.renewed.2" in agent.tokens)
 
-    assert before == {"renewed-1"}
-    assert agent.tokens == {"renewed-1", "renewed-2"}
+    assert before == {"eyJh.renewed.1"}
+    assert agent.tokens == {"eyJh.renewed.1", "eyJh.renewed.2"}
 
 
 def test_variable_is_used_without_a_renewed_token(agent: UnixAgent, task: dict[str, str], secrets: Path) -> None:

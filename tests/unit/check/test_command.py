@@ -42,7 +42,7 @@ def polled(monkeypatch: pytest.MonkeyPatch) -> list[Polled]:
     calls: list[Polled] = []
 
     def poll_agents(
-        agents: Iterable[Agent], _: Iterable[Agent], sources: Collection[Source[Any]], seconds: float
+        agents: Iterable[Agent], _: Iterable[Agent], sources: Collection[Source[Any]], seconds: float, __: object
     ) -> list[Snapshot]:
         chosen = list(agents)
         calls.append(Polled(chosen, set(sources), seconds))

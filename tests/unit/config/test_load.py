@@ -15,6 +15,7 @@ from nomad_exporter.config.settings import SETTINGS, TASK_ADDRESS
 from tests.support.settings import DEFAULTS
 
 ONE_AGENT = "agents: [{name: s1, address: 'http://a:4646'}]\n"
+TOKEN = "b64f2a6e-7d1c-4a51-9f50-0d6c1f0e9a11"
 
 Load = Callable[..., Config]
 
@@ -123,17 +124,17 @@ def test_address_of_two_agents_has_a_warning(load: Load, tmp_path: Path) -> None
 @pytest.mark.parametrize(
     ("agent", "problem"),
     [
-        ("address: 'http://10.0.0.1:4646', token: x", "is sent over plain HTTP to another machine; use https"),
+        (f"address: 'http://10.0.0.1:4646', token: {TOKEN}", "is sent over plain HTTP to another machine; use https"),
         ("address: 'http://n.example:4646', token_file: /t", "is sent over plain HTTP to another machine; use https"),
         (
-            "address: 'https://n:4646', token: x, skip_verify: true",
+            f"address: 'https://n:4646', token: {TOKEN}, skip_verify: true",
             "is sent to any server, as skip_verify is set; set ca_file instead",
         ),
-        ("address: 'http://127.0.0.2:4646', token: x", ""),
-        ("address: 'http://[::1]:4646', token: x", ""),
-        ("address: 'http://localhost:4646', token: x", ""),
-        ("address: 'unix:///run/nomad.sock', token: x", ""),
-        ("address: 'https://n:4646', token: x", ""),
+        (f"address: 'http://127.0.0.2:4646', token: {TOKEN}", ""),
+        (f"address: 'http://[::1]:4646', token: {TOKEN}", ""),
+        (f"address: 'http://localhost:4646', token: {TOKEN}", ""),
+        (f"address: 'unix:///run/nomad.sock', token: {TOKEN}", ""),
+        (f"address: 'https://n:4646', token: {TOKEN}", ""),
         ("address: 'http://10.0.0.1:4646'", ""),
         ("address: 'https://n:4646', skip_verify: true", ""),
     ],
@@ -146,7 +147,7 @@ def test_token_that_others_could_read_has_a_warning(load: Load, agent: str, prob
 
 def test_exposed_tokens_of_many_agents_are_one_warning(load: Load) -> None:
     agents = ", ".join(f"{{name: a{n}, address: 'http://10.0.0.{n}:4646'}}" for n in range(1, 8))
-    config = load(f"defaults: {{token: x}}\nagents: [{agents}]")
+    config = load(f"defaults: {{token: {TOKEN}}}\nagents: [{agents}]")
 
     assert config.warnings == (
         "token or password for a1, a2, a3, a4, a5 and 2 more is sent over plain HTTP to another machine; use https",
