@@ -98,9 +98,10 @@ $(HELM): $(INSTALLED) tools/install_helm.py
 	$(BIN)/python -m tools.install_helm
 	@touch $@
 
-# Build wheel, source distribution, zipapp, deb, rpm and SBOM into dist/; for more architectures, ARCH="x86_64 aarch64".
+# Build what is released into dist/: all of KIND="wheel sdist pyz deb rpm sbom", or some. For other architectures than
+# this machine's, ARCH="x86_64 aarch64".
 dist: $(VENV)/dist
-	$(BIN)/python -m tools.dist $(ARCH)
+	@$(BIN)/python -m tools.packaging --kind="$(KIND)" --arch="$(ARCH)"
 
 $(RUNNABLE): pyproject.toml constraints.txt
 	$(PYTHON) -m venv $(VENV)
@@ -112,7 +113,8 @@ $(INSTALLED): $(RUNNABLE)
 	@touch $@
 
 $(VENV)/dist: $(RUNNABLE)
-	$(INSTALL) '.[dist]'
+	@echo "Installing the tools that build packages into $(VENV), once"
+	@$(INSTALL) '.[dist]'
 	@touch $@
 
 # Runs that are too long for a test: mutated responses and odd HTTP messages, and many agents.

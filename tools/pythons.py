@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 SUPPORTED = ("3.11", "3.12", "3.13", "3.14")
+"""The versions that are tested and packaged; deploy/packages/nfpm.yaml requires one of them."""
 
 
 def find_python(version: str) -> Path | None:

@@ -11,13 +11,13 @@ section: net
 
 contents:
   - {src: deploy/packages/nomad-exporter, dst: /usr/bin/nomad-exporter, file_info: {mode: 0755}}
-  - {src: build/packages/lib, dst: /usr/lib/nomad-exporter, type: tree}
+  - {src: "${LIBRARY}", dst: /usr/lib/nomad-exporter, type: tree, expand: true}
   - {src: deploy/systemd/nomad-exporter.service, dst: /usr/lib/systemd/system/nomad-exporter.service}
   - {src: deploy/systemd/nomad-exporter.default, dst: /etc/default/nomad-exporter, type: config|noreplace}
-  - {src: build/packages/completions/bash, dst: /usr/share/bash-completion/completions/nomad-exporter}
-  - {src: build/packages/completions/fish, dst: /usr/share/fish/vendor_completions.d/nomad-exporter.fish}
-  - {src: build/packages/completions/zsh, dst: /usr/share/zsh/vendor-completions/_nomad-exporter, packager: deb}
-  - {src: build/packages/completions/zsh, dst: /usr/share/zsh/site-functions/_nomad-exporter, packager: rpm}
+  - {src: build/packages/help/bash, dst: /usr/share/bash-completion/completions/nomad-exporter}
+  - {src: build/packages/help/fish, dst: /usr/share/fish/vendor_completions.d/nomad-exporter.fish}
+  - {src: build/packages/help/zsh, dst: /usr/share/zsh/vendor-completions/_nomad-exporter, packager: deb}
+  - {src: build/packages/help/zsh, dst: /usr/share/zsh/site-functions/_nomad-exporter, packager: rpm}
   - {dst: /usr/share/doc/nomad-exporter, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/nomad-exporter/copyright}
   # The runbooks, alerting rules and dashboards are of use where no checkout is.

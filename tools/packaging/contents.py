@@ -1,0 +1,83 @@
+"""What several kinds of files are made from; each part is built once, when the first kind needs it."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import os
+import shutil
+import tarfile
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
+from pathlib import Path
+
+import click
+
+from tools.packaging.workspace import BUILD, ROOT, run, set_times
+from tools.pythons import SUPPORTED
+
+GLIBCS = ("2_17", "2_28")
+"""The versions of glibc for which the dependencies are compiled; any later one runs them."""
+
+
+@cache
+def build_distributions() -> Path:
+    """Build the source distribution, and from it the wheel; return their folder."""
+    click.echo("  packing the source")
+    folder = BUILD / "distributions"
+    run("python", "-m", "build", "--no-isolation", "--outdir", folder, ROOT)
+    (source,) = folder.glob("*.tar.gz")
+    repack(source, int(os.environ["SOURCE_DATE_EPOCH"]))
+    run("twine", "check", "--strict", *folder.iterdir())
+    return folder
+
+
+def repack(archive: Path, seconds: int) -> None:
+    """Set all times in a source distribution: setuptools writes that of the build."""
+    with tarfile.open(archive) as old:
+        members = [(member, old.extractfile(member) if member.isfile() else None) for member in old]
+        content = io.BytesIO()
+        with tarfile.open(fileobj=content, mode="w") as new:
+            for member, file in members:
+                member.mtime, member.pax_headers = seconds, {}
+                member.uid = member.gid = 0
+                member.uname = member.gname = ""
+                new.addfile(member, file)
+    archive.write_bytes(gzip.compress(content.getvalue(), mtime=seconds))
+
+
+@cache
+def build_library(machine: str) -> Path:
+    """Return a folder with the exporter and its dependencies, which runs with every supported Python."""
+    (wheel,) = build_distributions().glob("*.whl")
+    click.echo(f"  fetching the dependencies for Python {', '.join(SUPPORTED)} on {machine}")
+    library = BUILD / machine / "lib"
+    with ThreadPoolExecutor() as pool:
+        # The compiled modules of each Python have names of their own, and all other files are the same.
+        for folder in pool.map(partial(install, wheel, machine), SUPPORTED):
+            shutil.copytree(folder, library, dirs_exist_ok=True)
+    shutil.rmtree(library / "bin")
+    for record in ("RECORD", "direct_url.json"):  # They have paths of this machine.
+        for file in library.glob(f"*.dist-info/{record}"):
+            file.unlink()
+    set_times(library)
+    return library
+
+
+def install(wheel: Path, machine: str, python: str) -> Path:
+    """Install the wheel and its dependencies for one version of Python, and return their folder."""
+    folder = BUILD / machine / python
+    platforms = [f"--platform=manylinux_{glibc}_{machine}" for glibc in GLIBCS]
+    target = (f"--target={folder}", f"--python-version={python}", "--only-binary=:all:", *platforms)
+    run("pip", "install", "--quiet", "--no-compile", "--constraint=constraints.txt", *target, wheel)
+    return folder
+
+
+@cache
+def write_help() -> None:
+    """Write the scripts by which shells complete the options."""
+    folder = BUILD / "help"
+    folder.mkdir(parents=True)
+    for shell in ("bash", "fish", "zsh"):
+        (folder / shell).write_text(run("nomad-exporter", _NOMAD_EXPORTER_COMPLETE=f"{shell}_source"))
+    set_times(folder)
