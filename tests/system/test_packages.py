@@ -12,7 +12,10 @@ import pytest
 
 from nomad_exporter import __version__
 from tests.support.agents import RecordedAgent
+from tests.support.exporter import running
 from tests.support.real_tools import require_tool
+from tests.support.waiting import eventually
+from tools.pythons import SUPPORTED, find_python
 
 ROOT = Path(__file__).parents[2]
 
@@ -60,6 +63,30 @@ def test_zipapp_runs_with_a_read_only_home(tmp_path: Path) -> None:
 
     assert (ended.returncode, ended.stderr) == (0, "")
     assert IS_LIVE.fullmatch(ended.stdout)
+
+
+def assert_monitors(*program: str | Path, **variables: str) -> None:
+    """Start an installed exporter, and assert that it serves the metrics, the verdict and the page of an agent."""
+    with pytest.MonkeyPatch.context() as patch, RecordedAgent("2.0.5/healthy/c1-client") as agent:
+        patch.setattr("tests.support.exporter.command", lambda *arguments: [*program, *arguments])
+        with running("--nomad.address", agent.url, env=variables) as exporter:
+            eventually(lambda: exporter.get("/-/ready").ok)
+            assert [sample.value for sample in exporter.samples("nomad_agent_up")] == [1]
+            assert [path for path in ("/", "/health/live", "/runbooks") if not exporter.get(path).ok] == []
+
+
+@pytest.mark.parametrize("version", SUPPORTED)
+def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None:
+    # The deb and the rpm have the same library. -S: without the packages of that Python.
+    python = find_python(version) or pytest.skip(f"Python {version} is not installed")
+
+    assert_monitors(python, "-S", built("nomad-exporter-{}-linux-*.pyz"), SHIV_ROOT=str(tmp_path))
+
+
+def test_library_is_smaller_than_40_megabytes() -> None:
+    require_tool("strip")
+    with zipfile.ZipFile(built("nomad-exporter-{}-linux-*.pyz")) as zipapp:
+        assert sum(file.file_size for file in zipapp.infolist()) < 40e6
 
 
 PACKAGES = {

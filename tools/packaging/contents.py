@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import io
 import os
+import platform
 import shutil
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
@@ -60,6 +61,7 @@ def build_library(machine: str) -> Path:
     for record in ("RECORD", "direct_url.json"):  # They have paths of this machine.
         for file in library.glob(f"*.dist-info/{record}"):
             file.unlink()
+    strip(library, machine)
     set_times(library)
     return library
 
@@ -71,6 +73,16 @@ def install(wheel: Path, machine: str, python: str) -> Path:
     target = (f"--target={folder}", f"--python-version={python}", "--only-binary=:all:", *platforms)
     run("pip", "install", "--quiet", "--no-compile", "--constraint=constraints.txt", *target, wheel)
     return folder
+
+
+def strip(library: Path, machine: str) -> None:
+    """Remove the debug symbols of the compiled modules, two thirds of the library; warn if binutils are missing."""
+    is_native = (platform.system(), platform.machine()) == ("Linux", machine)
+    name = "strip" if is_native else f"{machine}-linux-gnu-strip"
+    if program := shutil.which(name):
+        run(program, "--strip-unneeded", *library.rglob("*.so"))
+    else:
+        click.echo(f"  warning: debug symbols triple the size; install {name} (binutils) to remove them", err=True)
 
 
 @cache
