@@ -28,8 +28,10 @@ contents:
   - {src: prometheus, dst: /usr/share/doc/nomad-exporter/prometheus, type: tree}
 
 scripts:
+  preinstall: deploy/packages/preinstall.sh
   postinstall: deploy/packages/postinstall.sh
   preremove: deploy/packages/preremove.sh
+  postremove: deploy/packages/postremove.sh
 
 overrides:
   deb:

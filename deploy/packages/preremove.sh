@@ -3,5 +3,4 @@
 set -e
 if [ "$1" = remove ] || [ "$1" = 0 ]; then
   [ ! -d /run/systemd/system ] || systemctl disable --now nomad-exporter.service
-  find /usr/lib/nomad-exporter -name __pycache__ -prune -exec rm -r {} +
 fi

@@ -31,3 +31,4 @@ systemctl stop nomad-exporter
 [ "$(show Result)" = success ]
 rm -r "$override"
 apt-get purge --yes nomad-exporter
+[ ! -e /usr/lib/nomad-exporter ]

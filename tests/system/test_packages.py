@@ -91,17 +91,22 @@ def test_library_is_smaller_than_40_megabytes() -> None:
 
 PACKAGES = {
     "deb": ("nomad-exporter_{}_*.deb", "dpkg --install --force-depends", "dpkg --purge"),
-    "rpm": ("nomad-exporter-{}-*.rpm", "rpm --install --nodeps", "rpm --erase"),
+    "rpm": ("nomad-exporter-{}-*.rpm", "rpm --upgrade --replacepkgs --nodeps", "rpm --erase"),
 }
 
 
 @pytest.mark.parametrize(("pattern", "install", "remove"), PACKAGES.values(), ids=PACKAGES)
-def test_package_runs_and_leaves_nothing(pattern: str, install: str, remove: str, tmp_path: Path) -> None:
+def test_package_runs_after_an_upgrade_and_leaves_nothing(
+    pattern: str, install: str, remove: str, tmp_path: Path
+) -> None:
     package = built(pattern)
     require_tool(install.split()[0])
     with RecordedAgent("2.0.5/healthy/c1-client") as agent:
         commands = (
             f"{install} /package/{package.name} >&2",
+            "mkdir -p /usr/lib/nomad-exporter/former_library/__pycache__",
+            f"{install} /package/{package.name} >&2",
+            "find /usr/lib/nomad-exporter/former_library -mindepth 1",
             f"NOMAD_ADDR={agent.url} nomad-exporter check live",
             "systemd-analyze verify --man=no nomad-exporter.service 2>&1",  # Errors do not change its exit code.
             f"{remove} nomad-exporter >&2",
