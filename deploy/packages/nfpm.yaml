@@ -20,12 +20,21 @@ contents:
   - {src: build/packages/help/zsh, dst: /usr/share/zsh/site-functions/_nomad-exporter, packager: rpm}
   - {dst: /usr/share/doc/nomad-exporter, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/nomad-exporter/copyright}
-  # The runbooks, alerting rules and dashboards are of use where no checkout is.
+  # The manual and all that it links, laid out as in a checkout; MANIFEST.in has the same.
+  - {src: CHANGELOG.md, dst: /usr/share/doc/nomad-exporter/CHANGELOG.md}
+  - {src: CONTRIBUTING.md, dst: /usr/share/doc/nomad-exporter/CONTRIBUTING.md}
+  - {src: Dockerfile, dst: /usr/share/doc/nomad-exporter/Dockerfile}
+  - {src: LICENSE, dst: /usr/share/doc/nomad-exporter/LICENSE}
   - {src: README.md, dst: /usr/share/doc/nomad-exporter/README.md}
+  - {src: SECURITY.md, dst: /usr/share/doc/nomad-exporter/SECURITY.md}
+  - {src: deploy, dst: /usr/share/doc/nomad-exporter/deploy, type: tree}
   - {src: docs, dst: /usr/share/doc/nomad-exporter/docs, type: tree}
   - {src: examples, dst: /usr/share/doc/nomad-exporter/examples, type: tree}
   - {src: grafana, dst: /usr/share/doc/nomad-exporter/grafana, type: tree}
+  - {src: helm, dst: /usr/share/doc/nomad-exporter/helm, type: tree}
   - {src: prometheus, dst: /usr/share/doc/nomad-exporter/prometheus, type: tree}
+  - {dst: /usr/share/doc/nomad-exporter/tests, type: dir}
+  - {src: tests/README.md, dst: /usr/share/doc/nomad-exporter/tests/README.md}
 
 scripts:
   preinstall: deploy/packages/preinstall.sh

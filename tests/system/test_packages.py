@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter import __version__
+from tests.contract.test_documents import links
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import running
 from tests.support.real_tools import require_tool
@@ -115,3 +116,22 @@ def test_package_runs_after_an_upgrade_and_leaves_nothing(
         output = run_in_copy(tmp_path, ";".join(commands))
 
     assert IS_LIVE.fullmatch(output)
+
+
+MANUALS = {
+    "deb": ("nomad-exporter_{}_*.deb", 'dpkg-deb --extract "$0" .', "usr/share/doc/nomad-exporter"),
+    "sdist": ("nomad_exporter-{}.tar.gz", 'tar -xf "$0" --strip-components=1', "."),
+}
+
+
+@pytest.mark.parametrize(("pattern", "unpack", "folder"), MANUALS.values(), ids=MANUALS)
+def test_links_of_installed_documents_lead_somewhere(pattern: str, unpack: str, folder: str, tmp_path: Path) -> None:
+    require_tool(unpack.split()[0])
+    subprocess.run(["/bin/sh", "-c", unpack, built(pattern)], cwd=tmp_path, check=True)
+    manual = tmp_path / folder
+    # The runbooks that the exporter serves link its paths, and no files.
+    pages = set(manual.rglob("*.md")) - set(manual.glob("nomad_exporter/web/*"))
+    targets = {page.parent / link.partition("#")[0] for page in pages for link in links(page.read_text())}
+
+    assert targets
+    assert [target for target in targets if not target.exists()] == [], "add them to nfpm.yaml and MANIFEST.in"
