@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+import sysconfig
+import venv
 import zipfile
 from pathlib import Path
 
@@ -82,6 +84,19 @@ def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None
     python = find_python(version) or pytest.skip(f"Python {version} is not installed")
 
     assert_monitors(python, "-S", built("nomad-exporter-{}-linux-*.pyz"), SHIV_ROOT=str(tmp_path))
+
+
+@pytest.mark.parametrize("source", ["wheel", "git"])
+def test_installation_by_pip_monitors(source: str, tmp_path: Path) -> None:
+    sources = {"wheel": built("nomad_exporter-{}-*.whl"), "git": f"git+{ROOT.as_uri()}"}
+    venv.create(tmp_path, symlinks=True)
+    (site_packages,) = tmp_path.glob("lib/python*/site-packages")
+    # The libraries of the tests take the place of an index; the checkout is not among them.
+    (site_packages / "libraries.pth").write_text(sysconfig.get_path("purelib"))
+    offline = ("--no-index", "--no-deps", "--no-build-isolation", "--ignore-installed")
+    subprocess.run([tmp_path / "bin/python", "-m", "pip", "install", *offline, sources[source]], check=True)
+
+    assert_monitors(tmp_path / "bin/nomad-exporter")
 
 
 def test_library_is_smaller_than_40_megabytes() -> None:
