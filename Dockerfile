@@ -8,7 +8,7 @@ COPY pyproject.toml constraints.txt README.md LICENSE ./
 COPY nomad_exporter nomad_exporter
 COPY nomad_sim nomad_sim
 RUN python3 -m venv /opt/nomad-exporter \
- && /opt/nomad-exporter/bin/pip install --no-cache-dir --constraint constraints.txt . \
+ && /opt/nomad-exporter/bin/pip install --no-cache-dir --constraint constraints.txt '.[demo]' \
  && /opt/nomad-exporter/bin/pip uninstall --yes pip
 
 # hadolint ignore=DL3006

@@ -4,7 +4,9 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from importlib.util import find_spec
 from typing import Any
@@ -182,11 +184,18 @@ def _validate(options: Options) -> None:
     if options.port and options.port + 10 * options.agents > 65535:
         raise click.UsageError(f"--port must leave 10 ports for each of {options.agents} agents (got {options.port})")
     if options.tls and find_spec("trustme") is None:
-        raise click.UsageError("--tls requires trustme: pip install 'nomad-exporter[demo]'")
+        raise click.UsageError(f"--tls requires trustme: {_install_command('trustme')}")
     if options.prometheus and not options.exporter:
         raise click.UsageError("--prometheus requires the exporter (got --exporter=false)")
     if options.prometheus and shutil.which("prometheus") is None:
         raise click.UsageError("--prometheus requires prometheus on the PATH")
+
+
+def _install_command(library: str) -> str:
+    """Return the command that installs a library for the Python that runs the demo."""
+    python = shlex.quote(sys.executable)
+    # The environments of uv have no pip.
+    return f"{python} -m pip install {library}" if find_spec("pip") else f"uv pip install --python {python} {library}"
 
 
 def _port_flag(options: Options, port: int) -> str:

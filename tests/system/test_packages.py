@@ -99,6 +99,11 @@ def test_installation_by_pip_monitors(source: str, tmp_path: Path) -> None:
     assert_monitors(tmp_path / "bin/nomad-exporter")
 
 
+def test_library_has_what_the_demo_needs_for_tls() -> None:
+    with zipfile.ZipFile(built("nomad-exporter-{}-linux-*.pyz")) as zipapp:
+        assert "site-packages/trustme/__init__.py" in zipapp.namelist()
+
+
 def test_library_is_smaller_than_40_megabytes() -> None:
     require_tool("strip")
     with zipfile.ZipFile(built("nomad-exporter-{}-linux-*.pyz")) as zipapp:

@@ -71,7 +71,8 @@ def install(wheel: Path, machine: str, python: str) -> Path:
     folder = BUILD / machine / python
     platforms = [f"--platform=manylinux_{glibc}_{machine}" for glibc in GLIBCS]
     target = (f"--target={folder}", f"--python-version={python}", "--only-binary=:all:", *platforms)
-    run("pip", "install", "--quiet", "--no-compile", "--constraint=constraints.txt", *target, wheel)
+    # With the extra, because pip cannot add to a package or a zipapp later.
+    run("pip", "install", "--quiet", "--no-compile", "--constraint=constraints.txt", *target, f"{wheel}[demo]")
     return folder
 
 

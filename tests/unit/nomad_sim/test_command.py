@@ -123,11 +123,18 @@ def test_numbers_out_of_range_are_refused(started: list[Options]) -> None:
     assert not started
 
 
-def test_tls_without_trustme_names_the_extra(started: list[Options], monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("pip", "install"), [(sys, "'/my env/python' -m pip install"), (None, "uv pip install --python '/my env/python'")]
+)
+def test_tls_without_trustme_names_its_installation(
+    started: list[Options], monkeypatch: pytest.MonkeyPatch, pip: object, install: str
+) -> None:
+    monkeypatch.setattr(sys, "executable", "/my env/python")
+    monkeypatch.setitem(sys.modules, "pip", pip)
     monkeypatch.setitem(sys.modules, "trustme", None)
 
     for arguments in (["--tls"], ["--verify-https-client"], ["--incident", "certificate-expired"]):
-        assert usage_error(*arguments) == "--tls requires trustme: pip install 'nomad-exporter[demo]'"
+        assert usage_error(*arguments) == f"--tls requires trustme: {install} trustme"
     command().main([], standalone_mode=False)
     assert started == [Options()]
 
