@@ -14,6 +14,7 @@ contents:
   - {src: "${LIBRARY}", dst: /usr/lib/nomad-exporter, type: tree, expand: true}
   - {src: deploy/systemd/nomad-exporter.service, dst: /usr/lib/systemd/system/nomad-exporter.service}
   - {src: deploy/systemd/nomad-exporter.default, dst: /etc/default/nomad-exporter, type: config|noreplace}
+  - {src: build/packages/help/man.gz, dst: /usr/share/man/man1/nomad-exporter.1.gz}
   - {src: build/packages/help/bash, dst: /usr/share/bash-completion/completions/nomad-exporter}
   - {src: build/packages/help/fish, dst: /usr/share/fish/vendor_completions.d/nomad-exporter.fish}
   - {src: build/packages/help/zsh, dst: /usr/share/zsh/vendor-completions/_nomad-exporter, packager: deb}

@@ -155,3 +155,12 @@ def test_links_of_installed_documents_lead_somewhere(pattern: str, unpack: str, 
 
     assert targets
     assert [target for target in targets if not target.exists()] == [], "add them to nfpm.yaml and MANIFEST.in"
+
+
+def test_package_has_a_man_page_and_completion_for_three_shells() -> None:
+    files = subprocess.check_output(
+        [require_tool("dpkg-deb"), "--contents", built("nomad-exporter_{}_*.deb")], text=True
+    )
+    readers = re.findall(r"/usr/share/([\w-]+)/[\w.-]+/_?nomad-exporter[\w.]*$", files, re.MULTILINE)
+
+    assert sorted(readers) == ["bash-completion", "fish", "man", "zsh"]

@@ -9,11 +9,13 @@ import platform
 import shutil
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 from functools import cache, partial
 from pathlib import Path
 
 import click
 
+from tools.packaging.man_page import render_man_page
 from tools.packaging.workspace import BUILD, ROOT, run, set_times
 from tools.pythons import SUPPORTED
 
@@ -88,9 +90,11 @@ def strip(library: Path, machine: str) -> None:
 
 @cache
 def write_help() -> None:
-    """Write the scripts by which shells complete the options."""
+    """Write the man page, and the scripts by which shells complete the options."""
     folder = BUILD / "help"
     folder.mkdir(parents=True)
+    day = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).date()
+    (folder / "man.gz").write_bytes(gzip.compress(render_man_page(day).encode(), mtime=0))
     for shell in ("bash", "fish", "zsh"):
         (folder / shell).write_text(run("nomad-exporter", _NOMAD_EXPORTER_COMPLETE=f"{shell}_source"))
     set_times(folder)

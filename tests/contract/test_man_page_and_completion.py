@@ -1,0 +1,46 @@
+"""The man page and the completion of shells offer what --help lists, and no hidden flag."""
+
+from __future__ import annotations
+
+import re
+from datetime import date
+
+import click
+import pytest
+from click.shell_completion import ShellComplete
+from click.testing import CliRunner
+
+from nomad_exporter import cli
+from tools.packaging.man_page import escape, render_man_page
+
+COMMANDS = [[], *([name] for name in cli.COMMANDS)]
+
+
+@pytest.fixture(autouse=True)
+def hidden_flag(monkeypatch):
+    options = [*cli.options(), click.Option(["--former-name"], hidden=True)]
+    monkeypatch.setattr(cli, "options", lambda: options)
+
+
+def flags_in_help(command):
+    text = CliRunner().invoke(cli.command(), [*command, "--help"]).output
+    flags = re.findall(r"^  (?:-h, )?(--\S+)(?: \S+)?(?:  |$)", text, re.MULTILINE)
+    assert "--help" in flags
+    return flags
+
+
+def test_man_page_has_the_flags_of_every_help():
+    page = render_man_page(date(2026, 1, 1)).replace(r"\-", "-")
+
+    assert re.findall(r"\\fB.*?(--[\w.-]+)", page) == [flag for command in COMMANDS for flag in flags_in_help(command)]
+
+
+def test_text_is_never_taken_for_roff():
+    assert escape(".so 'a' \\b --c ×") == r"\&.so \(aqa\(aq \eb \-\-c \[u00D7]"
+
+
+@pytest.mark.parametrize("command", COMMANDS, ids=str)
+def test_shells_complete_the_flags_of_the_help(command):
+    offered = ShellComplete(cli.command(), {}, "nomad-exporter", "").get_completions([*command], "--")
+
+    assert {item.value for item in offered} == set(flags_in_help(command))
