@@ -43,7 +43,14 @@ Precedence: flag, NOMAD_EXPORTER_*, Nomad's own variable, configuration file, de
 NOMAD_ADDR, NOMAD_TOKEN, NOMAD_HTTP_AUTH, NOMAD_CACERT, NOMAD_CAPATH, NOMAD_CLIENT_CERT, NOMAD_CLIENT_KEY,
 NOMAD_TLS_SERVER_NAME, NOMAD_SKIP_VERIFY.
 
-Documentation: README.md and docs/ of the nomad-exporter source distribution."""
+\b
+Completion in bash; likewise with zsh_source and fish_source:
+eval "$(_NOMAD_EXPORTER_COMPLETE=bash_source nomad-exporter)"
+
+\b
+Documentation: README.md and docs/ of the source, which the deb and the
+rpm install in /usr/share/doc/nomad-exporter/. A running exporter
+explains alerts at /runbooks and failures at /reasons."""
 """The end of the help of these commands."""
 
 _GENERAL = "General"
