@@ -5,13 +5,14 @@ VENV := .venv
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
+LINTERS := $(VENV)/linters
 INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test system pythons lint format docs public golden rules dashboards screenshot chart helm
-.PHONY: dist fuzz soak bench drill-systemd clean
+.PHONY: actionlint dist fuzz soak bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -49,6 +50,15 @@ lint: $(INSTALLED)
 	$(BIN)/codespell
 	$(BIN)/lint-imports
 	$(BIN)/mypy
+	$(if $(wildcard $(LINTERS)/installed),$(ACTIONLINT),@echo "Workflows are not linted before: make actionlint")
+
+# The linter of the workflows, and that of their shell steps; requires micromamba, because neither is made for pip.
+ACTIONLINT := $(LINTERS)/bin/actionlint -shellcheck $(LINTERS)/bin/shellcheck
+actionlint: $(LINTERS)/installed
+$(LINTERS)/installed: Makefile
+	micromamba create --quiet --yes --prefix "$(abspath $(LINTERS))" --override-channels --channel conda-forge \
+		actionlint=1.7.12 shellcheck=0.11.0
+	@touch $@
 
 format: $(INSTALLED)
 	$(BIN)/ruff format .

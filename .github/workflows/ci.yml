@@ -20,4 +20,7 @@ jobs:
     container: python:${{ matrix.python }}-bookworm
     steps:
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2 # for make actionlint
+        with:
+          init-shell: none
       - run: .ci/run
