@@ -1,1 +1,1 @@
-"""What is released, and how it is built. Two builds of one commit with the same tools are identical."""
+"""What is released, and how it is built. Two builds of one commit in one checkout are identical."""
