@@ -50,7 +50,7 @@ lint: $(INSTALLED)
 	$(BIN)/codespell
 	$(BIN)/lint-imports
 	$(BIN)/mypy
-	$(if $(wildcard $(LINTERS)/installed),$(ACTIONLINT),@echo "Workflows are not linted before: make actionlint")
+	$(if $(wildcard $(LINTERS)/installed),$(ACTIONLINT),@echo "To lint the workflows too: make actionlint")
 
 # The linter of the workflows, and that of their shell steps; requires micromamba, because neither is made for pip.
 ACTIONLINT := $(LINTERS)/bin/actionlint -shellcheck $(LINTERS)/bin/shellcheck

@@ -34,8 +34,6 @@ contents:
   - {src: grafana, dst: /usr/share/doc/nomad-exporter/grafana, type: tree}
   - {src: helm, dst: /usr/share/doc/nomad-exporter/helm, type: tree}
   - {src: prometheus, dst: /usr/share/doc/nomad-exporter/prometheus, type: tree}
-  - {dst: /usr/share/doc/nomad-exporter/tests, type: dir}
-  - {src: tests/README.md, dst: /usr/share/doc/nomad-exporter/tests/README.md}
 
 scripts:
   preinstall: deploy/packages/preinstall.sh

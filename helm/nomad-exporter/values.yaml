@@ -118,7 +118,7 @@ podSecurityContext:
 
 # Scheduling
 
-# Number of exporters; 2 for a [pair](../../docs/deployment.md#which-layout), of which each polls every agent.
+# Number of exporters; 2 for a [pair](../../docs/install.md#which-layout), of which each polls every agent.
 replicas: 1
 
 # Spread of a pair over nodes or zones, as in a Pod; the label selector is added.

@@ -32,6 +32,7 @@ from nomad_exporter.verdicts.verdict import Verdict
 from nomad_sim.faults import FAULTS
 from tests.support.answers import FakeWire
 from tests.support.pages import page_of
+from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
 
@@ -42,7 +43,22 @@ DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURIT
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
 ARCHITECTURE = TEXTS["docs/architecture.md"]
 EXCERPTS = re.findall(r"```python (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL)
-README_LINES = 200
+README_LINES = 80
+
+NAMED_BY_RELEASES = (
+    "../prometheus/README.md",
+    "configuration.md#many-agents",
+    "configuration.md#public-names",
+    "deployment.md#which-layout",
+    "discovery.md",
+    "health.md",
+    "metrics.md",
+    "prometheus.md",
+    "runbooks.md",
+    "security.md",
+    "troubleshooting.md",
+)
+"""What the rules, dashboards, chart values and messages that people have installed refer to."""
 
 each_document = pytest.mark.parametrize("document", TEXTS)
 
@@ -115,6 +131,17 @@ def test_every_reason_has_an_anchor() -> None:
     assert {*FAILURE_REASONS, *VERDICT_REASONS} <= set(slugs(TEXTS["docs/troubleshooting.md"]))
 
 
+def test_index_leads_to_every_page() -> None:
+    listed = {(DOCS / link.partition("#")[0]).resolve() for link in links(TEXTS["docs/README.md"])}
+
+    assert {page.name for page in set(DOCS.glob("*.md")) - listed} == {"README.md", "deployment.md"}
+
+
+@pytest.mark.parametrize("link", NAMED_BY_RELEASES)
+def test_page_that_a_release_names_stays(link: str) -> None:
+    assert is_valid_link("docs/README.md", link)
+
+
 def test_readme_is_short() -> None:
     assert len(TEXTS["README.md"].splitlines()) <= README_LINES
 
@@ -126,7 +153,7 @@ def test_settings_exist(document: str) -> None:
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["check", "demo"])
+@pytest.mark.parametrize("name", ["health", "demo"])
 def test_options_of_commands_exist(name: str) -> None:
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
 
@@ -215,7 +242,7 @@ def test_faults_are_documented() -> None:
 
 
 def test_restart_proofs_are_documented() -> None:
-    section = TEXTS["docs/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
+    section = TEXTS["docs/architecture.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
 
     assert re.findall(r"^\| `(\w+)`", section, re.MULTILINE) == ["refused", *PROOFS]
 
@@ -229,7 +256,7 @@ def test_log_events_are_documented() -> None:
 
 
 def test_queries_are_valid(tmp_path: Path) -> None:
-    rules = [{"record": "query", "expr": query} for query in blocks("docs/queries.md", "promql")]
+    rules = [{"record": "query", "expr": query} for query in (QUERIES | JOINS).values()]
 
     assert len(rules) > 5
     file = tmp_path / "rules.yml"

@@ -18,7 +18,7 @@ TEXT = (ROOT / "docs" / "runbooks.md").read_text()
 SECTIONS = dict(re.findall(r"^## (\w+)\n(.*?)(?=^## |\Z)", TEXT, re.MULTILINE | re.DOTALL))
 NAMES_OF_ALERTS = {alert["alert"] for alert in load_alerts()}
 
-PARTS = ("**Meaning:**", "**Look:**", "**Do:**", "**Leave it alone:**")
+PARTS = ("**Meaning:**", "**Look:**", "**Do:**", "**When to ignore it:**")
 
 
 def test_every_alert_has_a_section_and_every_section_an_alert() -> None:

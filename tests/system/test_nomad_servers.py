@@ -72,7 +72,7 @@ def test_manifests_are_valid(found: list[Manifest], kubernetes: str) -> None:
 
 
 def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
-    [text] = re.findall(r"```yaml\n(apiVersion.*?)```", (ROOT / "docs/kubernetes.md").read_text(), re.DOTALL)
+    [text] = re.findall(r"```yaml\n(apiVersion.*?)```", (ROOT / "docs/install.md").read_text(), re.DOTALL)
     [monitor] = manifests(text)
     validate(monitor, "1.29")
 
@@ -203,7 +203,7 @@ def is_live(port: int) -> bool:
     probe, busybox = nomad(WITH_LIVENESS)["livenessProbe"], require_tool("busybox")
     replaced = {":9441": f":{port}", "wget": f"{busybox} wget"}
     command = [busybox, *(replace_all(part, replaced) for part in probe["exec"]["command"])]
-    return subprocess.run(command, env={}, timeout=probe["timeoutSeconds"], check=False).returncode == 0
+    return subprocess.run(command, env={}, timeout=PATIENCE, check=False).returncode == 0
 
 
 def test_missing_or_hanging_exporter_restarts_no_server() -> None:

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import json
-import re
 import socket
 import threading
 from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 
 import pytest
 
@@ -17,6 +15,7 @@ from nomad_exporter.logs import printable
 from tests.support.agents import RecordedAgent, scripted
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
+from tests.support.queries import JOINS
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
 
@@ -33,17 +32,6 @@ SITUATIONS = {
 FROZEN = "2.0.5/frozen/s1-follower"
 
 INTERVALS = ("--poll.interval", "250ms", "--poll.health-interval", "250ms", "--poll.max-age", "2s")
-
-QUERIES_PAGE = (Path(__file__).parents[2] / "docs/queries.md").read_text()
-
-JOINS = dict(
-    zip(
-        ("agent to member", "member to raft server", "leader to member"),
-        re.findall("```promql\n(.+?)```", QUERIES_PAGE.partition("\n## Joins\n")[2], re.DOTALL),
-        strict=False,
-    )
-)
-"""The first joins in docs/queries.md."""
 
 ODD_NAMES = (
     'say "hello"',
@@ -179,7 +167,7 @@ def test_query_returns_the_expected_rows(
 
 
 def test_agent_is_joined_with_its_gossip_member(prometheus: Prometheus) -> None:
-    rows = partial(prometheus.query, JOINS["agent to member"], "agent", "member", "status")
+    rows = partial(prometheus.query, JOINS["Agent to member"], "agent", "member", "status")
 
     eventually_equal(
         lambda: [row for row in rows() if row[0] != "sleeper"],
@@ -193,7 +181,7 @@ def test_agent_is_joined_with_its_gossip_member(prometheus: Prometheus) -> None:
 
 
 def test_member_is_joined_with_its_raft_server(prometheus: Prometheus) -> None:
-    rows = partial(prometheus.query, JOINS["member to raft server"], "agent", "member", "suffrage")
+    rows = partial(prometheus.query, JOINS["Member to Raft server"], "agent", "member", "suffrage")
 
     eventually_equal(
         lambda: [row for row in rows() if row[0] != "sleeper"],
@@ -209,7 +197,7 @@ def test_member_is_joined_with_its_raft_server(prometheus: Prometheus) -> None:
 
 
 def test_leader_is_joined_with_its_member_name(prometheus: Prometheus) -> None:
-    rows = partial(prometheus.query, JOINS["leader to member"], "agent", "member")
+    rows = partial(prometheus.query, JOINS["Leader to member"], "agent", "member")
 
     eventually_equal(
         lambda: [row for row in rows() if row[0] != "sleeper"],

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 import requests
@@ -15,6 +13,7 @@ from nomad_sim.alerts import production_rules
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import running
 from tests.support.prometheus import Prometheus, scraping
+from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
@@ -24,13 +23,6 @@ AGENTS = {
     "s3": "2.0.5/healthy/s3-follower",
     "c1": "2.0.5/healthy/c1-client",
 }
-
-PAGE = (Path(__file__).parents[2] / "docs/queries.md").read_text()
-STATES, JOINS = (
-    re.findall(r"```promql\n(.+?)```", part, re.DOTALL)
-    for part in PAGE.partition("\n## Alerts\n")[0].split("\n## Joins\n")
-)
-ALERTS = re.findall(r"```promql\n(.+?)```", PAGE.partition("\n## Alerts\n")[2], re.DOTALL)
 
 ROWS_OF_JOINS = (3, 9, 3, 4)
 """How many rows each join has for one exporter: three servers, of which each knows three members."""
@@ -55,25 +47,25 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]
         yield started
 
 
-@pytest.mark.parametrize("promql", [*STATES, *JOINS, *ALERTS])
+@pytest.mark.parametrize("promql", [*QUERIES.values(), *JOINS.values()])
 def test_documented_query_succeeds(prometheus: Prometheus, promql: str) -> None:
     response = requests.get(f"{prometheus.url}/api/v1/query", {"query": promql}, timeout=PATIENCE).json()
 
     assert (response["status"], response.get("warnings", [])) == ("success", [])
 
 
-@pytest.mark.parametrize("promql", STATES)
+@pytest.mark.parametrize("promql", QUERIES.values())
 def test_result_has_one_row_for_both_exporters(prometheus: Prometheus, promql: str) -> None:
     assert {instance for instance, *_ in prometheus.query(promql, "instance")} <= {""}
 
 
 def test_agents_are_counted_once(prometheus: Prometheus) -> None:
-    (count,) = [promql for promql in STATES if promql.startswith("count by")]
+    (count,) = [promql for promql in QUERIES.values() if promql.startswith("count by")]
 
     assert prometheus.query(count, "nomad_cluster", "version") == [("prod", "2.0.5", 4.0)]
 
 
-@pytest.mark.parametrize(("promql", "rows"), [*zip(JOINS, ROWS_OF_JOINS, strict=True)])
+@pytest.mark.parametrize(("promql", "rows"), [*zip(JOINS.values(), ROWS_OF_JOINS, strict=True)])
 def test_join_has_its_rows_for_each_exporter(prometheus: Prometheus, promql: str, rows: int) -> None:
     per_exporter = f"count by (instance) ({promql})"
 

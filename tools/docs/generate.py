@@ -49,7 +49,8 @@ def documented_values() -> Iterator[tuple[str, Any, str]]:
 # Pages
 
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
-    "configuration.md": {"settings": settings, "paths": paths, "limits": limits},
+    "configuration.md": {"settings": settings, "paths": paths},
+    "performance.md": {"limits": limits},
     "metrics.md": {"metrics": metrics},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
     "runbooks.md": {"alerts": alerts},

@@ -1,4 +1,4 @@
-"""The fixed limits of the exporter, for the table in docs/configuration.md: what an agent or a client can cost."""
+"""The fixed limits of the exporter, for the table in docs/performance.md: what an agent or a client can cost."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ class Limit:
     beyond: str
 
 
-_INVALID = "the value is an invalid field: left out, and counted by `nomad_exporter_poll_invalid_fields`"
-_OMITTED = "the others are left out, and counted by `nomad_exporter_poll_omitted_values`"
-_TOO_LARGE = "the poll fails with the reason `too_large`"
-_PROTOCOL = "the poll fails with the reason `protocol`"
+_INVALID = "left out: `nomad_exporter_poll_invalid_fields`"
+_OMITTED = "left out: `nomad_exporter_poll_omitted_values`"
+_TOO_LARGE = "the poll fails: `too_large`"
+_PROTOCOL = "the poll fails: `protocol`"
 
 LIMITS = (
     Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
@@ -74,7 +74,7 @@ LIMITS = (
     Limit(
         "families of unknown stats on one page",
         str(page.UNKNOWN_LIMIT),
-        "the others are left out, and counted by `nomad_exporter_omitted_families`",
+        "left out: `nomad_exporter_omitted_families`",
     ),
     Limit("distinct series of one agent in an hour, those without labels apart", str(render.SERIES_PER_HOUR), _OMITTED),
     Limit("regions of one agent in an hour", str(snapshot.REGIONS_PER_HOUR), "the last one stays in use"),
@@ -126,7 +126,7 @@ LIMITS = (
         "time for a connection to an agent",
         f"half of the timeout, or {durations.text(sockets.MIN_CONNECT_SECONDS)} if that is more and the timeout "
         "allows it",
-        "the poll fails with the reason `timeout`",
+        "the poll fails: `timeout`",
     ),
     Limit(
         "mean age of a connection to an agent",
@@ -137,12 +137,12 @@ LIMITS = (
     Limit(
         "host names that are looked up at the same time",
         str(sockets.MAX_LOOKUPS),
-        "the poll fails with the reason `dns`",
+        "the poll fails: `dns`",
     ),
     Limit(
         "credential files that are read at the same time",
         str(credentials.MAX_READS),
-        "the last valid content stays in use, or the poll fails with the reason `credentials`",
+        "the last valid content stays in use, or the poll fails: `credentials`",
     ),
     Limit("polls that run at the same time", f"{timetable.CAPACITY:,}", "the others are late"),
     Limit(
@@ -159,7 +159,7 @@ LIMITS = (
     Limit(
         "open files left to everything but polls",
         str(open_files.RESERVED_FILES),
-        "the poll fails with the reason `internal`",
+        "the poll fails: `internal`",
     ),
     Limit(
         "log lines that wait to be written",
