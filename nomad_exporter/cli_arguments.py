@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from difflib import get_close_matches
 
-from nomad_exporter.config.parsers import mask_unless_word
+from nomad_exporter.config.parsers import find_meant, mask_unless_word
 
 _FLAGS_BY_PART = {".yml": "--config.file", ".yaml": "--config.file", "://": "--nomad.address"}
 """The flag that was left out before an argument with this part."""
@@ -17,8 +16,8 @@ def explain_stray(stray: str, before: Sequence[str], commands: Mapping[str, str]
     ``commands`` has what to type for each word that may be meant. ``is_switch`` has every flag.
     """
     shown = mask_unless_word(stray)
-    if meant := get_close_matches(stray.lower(), commands, 1, 0.7):
-        return f"No such command '{shown}'. Did you mean {commands[meant[0]]}?"
+    if meant := find_meant(stray.lower(), commands):
+        return f"No such command '{shown}'. Did you mean {meant}?"
     *_, second_last, last = "", "", *before
     flag = second_last if is_switch.get(second_last) is False else last.partition("=")[0]
     missing = next((name for part, name in _FLAGS_BY_PART.items() if part in stray), flag)

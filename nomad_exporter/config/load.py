@@ -10,7 +10,6 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,7 +17,7 @@ from nomad_exporter.config import file as config_file
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile, flag_of
 from nomad_exporter.config.file import AgentEntries, File
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
-from nomad_exporter.config.parsers import agent_url, refuse_placeholder
+from nomad_exporter.config.parsers import agent_url, find_meant, refuse_placeholder
 from nomad_exporter.config.settings import (
     AGENT,
     DISCOVER,
@@ -304,8 +303,8 @@ def variable_warnings(environment: Mapping[str, str]) -> Iterator[str]:
         elif name.startswith(PREFIX) and _MEANT.get(name) != name and not is_of_service:
             # Without the common prefix, which would make all names similar.
             known = {other.removeprefix(PREFIX): variable for other, variable in _MEANT.items()}
-            found = get_close_matches(name.removeprefix(PREFIX), known, 1, 0.7)
-            hint = f", did you mean {known[found[0]]}?" if found else ""
+            found = find_meant(name.removeprefix(PREFIX), known)
+            hint = f", did you mean {found}?" if found else ""
             yield f"{name} is ignored: unknown variable{hint}"
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from difflib import get_close_matches
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -36,6 +37,11 @@ def parse_setting(parse: Callable[[str], T], text: str, can_hold_secret: bool = 
         return parse(text)
     except ValueError as error:
         raise ValueError(str(error) if can_hold_secret else f"{error} (got {mask_password(text)!r})") from None
+
+
+def find_meant(word: str, known: Mapping[str, str]) -> str:
+    """Return the value of the key that is most similar to ``word``; empty if no key is similar."""
+    return "".join(known[key] for key in get_close_matches(word, known, 1, 0.7))
 
 
 def mask_unless_word(text: str) -> str:

@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
 import yaml
 
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
-from nomad_exporter.config.parsers import mask_unless_word, parse_setting
+from nomad_exporter.config.parsers import find_meant, mask_unless_word, parse_setting
 from nomad_exporter.file_formats import decode
 
 # YAML's own conversions never happen (``no`` is false, ``12:30:00`` is 45000): the parser of a setting reads its text.
@@ -98,9 +97,9 @@ class Node:
 
 def _explain_unknown(key: str, known: Collection[str]) -> str:
     """Return the problem of an unknown key, with a similar key if there is one."""
-    by_lower = {name.lower(): name for name in known}
-    meant = "".join(f" (did you mean {by_lower[name]}?)" for name in get_close_matches(key.lower(), by_lower, 1, 0.7))
-    return f"unknown key{meant}; known: {', '.join(sorted(known))}"
+    meant = find_meant(key.lower(), {name.lower(): name for name in known})
+    hint = f" (did you mean {meant}?)" if meant else ""
+    return f"unknown key{hint}; known: {', '.join(sorted(known))}"
 
 
 def read(file: Path) -> Node:
