@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from datetime import date
 
-import click
 import pytest
 from click.shell_completion import ShellComplete
 from click.testing import CliRunner
@@ -14,12 +13,6 @@ from nomad_exporter import cli
 from tools.packaging.man_page import escape, render_man_page
 
 COMMANDS = [[], *([name] for name in cli.COMMANDS)]
-
-
-@pytest.fixture(autouse=True)
-def hidden_flag(monkeypatch):
-    options = [*cli.options(), click.Option(["--former-name"], hidden=True)]
-    monkeypatch.setattr(cli, "options", lambda: options)
 
 
 def flags_in_help(command):

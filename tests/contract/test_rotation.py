@@ -172,6 +172,7 @@ def test_next_request_has_the_new_token(files: Files, token_agent: tuple[Recorde
         pytest.param(lambda file: file.write_bytes(b""), id="empty"),
         pytest.param(lambda file: file.write_bytes(b" \n"), id="white space"),
         pytest.param(lambda file: file.write_bytes(b"\xff\xff"), id="not UTF-8"),
+        pytest.param(lambda file: file.write_bytes(b"\xff\xfe"), id="only a byte order mark"),
         pytest.param(Path.unlink, id="missing"),
     ],
 )

@@ -16,6 +16,7 @@ from nomad_exporter.cli import command
         ("version", "Did you mean --version?"),
         ("quorum", "Did you mean check quorum?"),
         ("nowhere", "No such command 'nowhere'."),
+        ("--nomad.address http://127.0.0.1:1 nowhere", "(nowhere). --nomad.address takes one value"),
         ("--poll.interval 500 ms", "(ms). --poll.interval takes one value"),
         ("--poll.interval=1m 30s", "(********). --poll.interval takes one value"),
         ("--nomad.skip-verify false", "(false). --nomad.skip-verify takes no value."),
