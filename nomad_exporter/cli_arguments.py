@@ -10,20 +10,34 @@ _FLAGS_BY_PART = {".yml": "--config.file", ".yaml": "--config.file", "://": "--n
 """The flag that was left out before an argument with this part."""
 
 
-def explain_stray(stray: str, before: Sequence[str], commands: Mapping[str, str], is_switch: Mapping[str, bool]) -> str:
-    """Return the error for the argument ``stray`` after the arguments ``before``; empty if its purpose is unclear.
+def explain_stray(stray: str, line: Sequence[str], commands: Mapping[str, str], is_switch: Mapping[str, bool]) -> str:
+    """Return the error for the argument ``stray`` of a command line; empty if its purpose is unclear.
 
     ``commands`` has what to type for each word that may be meant. ``is_switch`` has every flag.
     """
     shown = mask_unless_word(stray)
     if meant := find_meant(stray.lower(), commands):
         return f"No such command '{shown}'. Did you mean {meant}?"
-    *_, second_last, last = "", "", *before
-    flag = second_last if is_switch.get(second_last) is False else last.partition("=")[0]
-    missing = next((name for part, name in _FLAGS_BY_PART.items() if part in stray), flag)
-    hints = {
-        f"Did you mean to put {missing} before it?": missing != flag,
-        f"{flag} takes no value.": is_switch.get(flag),
-        f"{flag} takes one value: remove the space, or use quotes.": flag in is_switch,
-    }
-    return next((f"Got unexpected extra argument ({shown}). {hint}" for hint in hints if hints[hint]), "")
+    before = _word_before(stray, line, is_switch)
+    # Only the questions of `check` stand before another argument.
+    otherwise = "--agent" if before in commands else before
+    missing = next((flag for part, flag in _FLAGS_BY_PART.items() if part in stray), otherwise)
+    if missing != before:
+        hint = f"Did you mean to put {missing} before it?"
+    elif before in is_switch:
+        hint = f"{before} takes {'no value' if is_switch[before] else 'one value: remove the space, or use quotes'}."
+    else:
+        return ""
+    return f"Got unexpected extra argument ({shown}). {hint}"
+
+
+def _word_before(stray: str, line: Sequence[str], is_switch: Mapping[str, bool]) -> str:
+    """Return the flag, without its value, or the other argument that precedes ``stray``; empty if there is none."""
+    before, words = "", iter(line)
+    for word in words:
+        if word == stray:
+            break
+        before = word.partition("=")[0]
+        if is_switch.get(word) is False:
+            next(words, None)  # A value may equal the stray argument.
+    return before

@@ -78,7 +78,7 @@ class GroupedHelp(click.Command):
     def refuse_stray(self, ctx: click.Context, args: Sequence[str], stray: str, commands: Mapping[str, str]) -> None:
         """Raise UsageError if ``explain_stray`` can say more about an argument than click does."""
         flags = {name: each.is_flag for each in self.params if isinstance(each, click.Option) for name in each.opts}
-        message = explain_stray(stray, args[: args.index(stray)], commands, flags)
+        message = explain_stray(stray, args, commands, flags)
         if message and not ctx.resilient_parsing:
             raise click.UsageError(message, ctx)
 

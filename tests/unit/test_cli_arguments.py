@@ -18,6 +18,7 @@ from nomad_exporter.cli import command
         ("nowhere", "No such command 'nowhere'."),
         ("--nomad.address http://127.0.0.1:1 nowhere", "(nowhere). --nomad.address takes one value"),
         ("--poll.interval 500 ms", "(ms). --poll.interval takes one value"),
+        ("--nomad.cluster lab --nomad.agent-name my lab", "(lab). --nomad.agent-name takes one value"),
         ("--poll.interval=1m 30s", "(********). --poll.interval takes one value"),
         ("--nomad.skip-verify false", "(false). --nomad.skip-verify takes no value."),
         ("fleet.yml", "Did you mean to put --config.file before it?"),
@@ -38,6 +39,8 @@ def test_exporter_explains_a_stray_argument(line: str, expected: str) -> None:
         ("check read", "Did you mean check ready?"),
         ("check --timeout 500 ms", "--timeout takes one value"),
         ("check ready --wait 1m 30s", "--wait takes one value"),
+        ("check quorum server-1", "Did you mean to put --agent before it?"),
+        ("check ready http://127.0.0.1:1", "Did you mean to put --nomad.address before it?"),
     ],
 )
 def test_check_explains_a_stray_argument(line: str, expected: str, capsys: pytest.CaptureFixture[str]) -> None:
