@@ -163,6 +163,10 @@ class _Loader(yaml.SafeLoader):
 
 def compose(text: str) -> yaml.Node | None:
     """Return the root of the only document in ``text``; None if there is none. Raises InvalidYaml."""
+    # Before the parser, for which such a text is often valid, with other keys than it seems to have.
+    if found := _NO_BREAK_SPACE.search(text):
+        line = text.count("\n", 0, found.start()) + 1
+        raise InvalidYaml(f"{line}: no-break space (U+00A0); replace it with a space")
     try:
         if FAST_LOADER:
             return _compose(FAST_LOADER(text))
@@ -174,9 +178,6 @@ def compose(text: str) -> yaml.Node | None:
         line = text.count("\n", 0, error.position) + 1
         raise InvalidYaml(f"{line}: not valid YAML: control characters are not allowed") from None
     except yaml.MarkedYAMLError as error:
-        if found := _NO_BREAK_SPACE.search(text):
-            line = text.count("\n", 0, found.start()) + 1
-            raise InvalidYaml(f"{line}: no-break space (U+00A0); replace it with a space") from None
         raise InvalidYaml(_describe(error)) from None
 
 

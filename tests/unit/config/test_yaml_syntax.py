@@ -69,6 +69,20 @@ def test_tab_in_a_value_stays(text: str, monkeypatch: pytest.MonkeyPatch) -> Non
     assert result(text, monkeypatch, is_fast=False) == (yaml.ScalarNode, "a\tb")
 
 
-def test_error_names_a_no_break_space() -> None:
+@pytest.mark.parametrize(
+    "text",
+    [
+        "agents:\n  - name:\xa0a\n    address: b",
+        "defaults:\n  cluster:\xa0a",
+        "log:\n\xa0\xa0level: info",
+        "a:\n-\xa0b",
+    ],
+    ids=ascii,
+)
+def test_error_names_a_no_break_space(text: str) -> None:
     with pytest.raises(InvalidYaml, match=r"^2: no-break space"):
-        compose("agents:\n  - name:\xa0a\n    address: b")
+        compose(text)
+
+
+def test_comment_and_value_may_have_a_no_break_space() -> None:
+    assert values(compose("# note:\xa0c\na\xa0b")) == (yaml.ScalarNode, "a\xa0b")
