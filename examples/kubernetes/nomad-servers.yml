@@ -27,9 +27,6 @@ data:
     server {
       enabled          = true
       bootstrap_expect = 3
-      server_join {
-        retry_join = ["nomad-server-0", "nomad-server-1", "nomad-server-2"]
-      }
     }
     tls { # TLS
       http                = true # TLS
@@ -43,13 +40,21 @@ data:
   # together would never find each other again. So each server advertises the address of a Service of its own.
   # Nomad also calls itself at this address, so a Pod must reach itself through its Service (hairpin traffic). If the
   # network does not allow that, no first leader is elected, and the log says "failed to confirm peer status".
-  nomad-server-0.json: '{"advertise": {"http": "nomad-server-0", "rpc": "nomad-server-0", "serf": "nomad-server-0"}}'
-  nomad-server-1.json: '{"advertise": {"http": "nomad-server-1", "rpc": "nomad-server-1", "serf": "nomad-server-1"}}'
-  nomad-server-2.json: '{"advertise": {"http": "nomad-server-2", "rpc": "nomad-server-2", "serf": "nomad-server-2"}}'
+  # No Service has the name of its Pod, because /etc/hosts resolves that name to the address of the Pod.
+  # No server joins itself, because Nomad stops trying at the first success.
+  nomad-server-0.json: |
+    {"advertise": {"http": "nomad-0", "rpc": "nomad-0", "serf": "nomad-0"},
+     "server": {"server_join": {"retry_join": ["nomad-1", "nomad-2"], "retry_interval": "2s"}}}
+  nomad-server-1.json: |
+    {"advertise": {"http": "nomad-1", "rpc": "nomad-1", "serf": "nomad-1"},
+     "server": {"server_join": {"retry_join": ["nomad-0", "nomad-2"], "retry_interval": "2s"}}}
+  nomad-server-2.json: |
+    {"advertise": {"http": "nomad-2", "rpc": "nomad-2", "serf": "nomad-2"},
+     "server": {"server_join": {"retry_join": ["nomad-0", "nomad-1"], "retry_interval": "2s"}}}
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: nomad-server-0, labels: {app: nomad-server}}
+metadata: {name: nomad-0, labels: {app: nomad-server}}
 spec:
   # Servers are ready only once they have found each other.
   publishNotReadyAddresses: true
@@ -62,7 +67,7 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: nomad-server-1, labels: {app: nomad-server}}
+metadata: {name: nomad-1, labels: {app: nomad-server}}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: nomad-server-1}
@@ -74,7 +79,7 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: nomad-server-2, labels: {app: nomad-server}}
+metadata: {name: nomad-2, labels: {app: nomad-server}}
 spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: nomad-server-2}

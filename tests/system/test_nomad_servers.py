@@ -131,14 +131,23 @@ def test_grace_period_covers_the_wait_before_the_stop() -> None:
     assert pod(TLS)["terminationGracePeriodSeconds"] >= int(wait) + 30
 
 
-def test_each_server_has_an_address_that_a_restart_does_not_change() -> None:
-    config = one(TLS, "ConfigMap")["data"]
-    services = {manifest["metadata"]["name"]: manifest["spec"] for manifest in TLS if manifest["kind"] == "Service"}
+def own_config(name: str) -> Manifest:
+    return dict(json.loads(one(TLS, "ConfigMap")["data"][f"{name}.json"]))
 
-    for name in PODS:
-        assert set(json.loads(config[f"{name}.json"])["advertise"].values()) == {name}
-        assert services[name]["selector"] == {"statefulset.kubernetes.io/pod-name": name}
-        assert f'"{name}"' in config["server.hcl"]
+
+@pytest.mark.parametrize("name", PODS)
+def test_server_has_an_address_that_a_restart_does_not_change(name: str) -> None:
+    [service] = set(own_config(name)["advertise"].values())
+
+    assert one(TLS, "Service", service)["spec"]["selector"] == {"statefulset.kubernetes.io/pod-name": name}
+    assert service != name, "/etc/hosts resolves the name of a Pod to its own address"
+
+
+@pytest.mark.parametrize("name", PODS)
+def test_server_joins_the_others_and_not_itself(name: str) -> None:
+    others = [own_config(other)["advertise"]["serf"] for other in PODS if other != name]
+
+    assert own_config(name)["server"]["server_join"]["retry_join"] == others
 
 
 # The probes of three Pods.
