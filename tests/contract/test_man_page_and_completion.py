@@ -29,7 +29,7 @@ def test_man_page_has_the_flags_of_every_help():
 
 
 def test_text_is_never_taken_for_roff():
-    assert escape(".so 'a' \\b --c ×") == r"\&.so \(aqa\(aq \eb \-\-c \[u00D7]"
+    assert escape(".so 'a' \\b --c × …") == r"\&.so \(aqa\(aq \eb \-\-c \[u00D7] ..."
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=str)

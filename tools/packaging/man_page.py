@@ -28,12 +28,13 @@ Settings of the service, as variables.
 Manual, alerting rules, dashboards and examples.
 """
 
-_ESCAPES = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga"}
+_ESCAPES = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "…": "..."}
+"""What roff would read as markup, print as another character, or lack in the locale C."""
 
 
 def escape(text: str) -> str:
     """Return text that roff prints as it is, so that it can be pasted into a shell."""
-    text = "".join(_ESCAPES.get(letter, letter) if letter.isascii() else rf"\[u{ord(letter):04X}]" for letter in text)
+    text = "".join(_ESCAPES.get(letter, letter if letter.isascii() else rf"\[u{ord(letter):04X}]") for letter in text)
     return "\n".join(rf"\&{line}" for line in text.splitlines())
 
 
