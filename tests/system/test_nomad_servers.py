@@ -96,6 +96,13 @@ def test_liveness_survives_a_crash_loop_of_the_exporter() -> None:
     assert budget(nomad(WITH_LIVENESS)["livenessProbe"]) > CRASH_BACKOFF_SECONDS + 60
 
 
+def test_liveness_gives_up_on_the_exporter_before_the_kubelet_counts_a_failure() -> None:
+    probe = nomad(WITH_LIVENESS)["livenessProbe"]
+    [wait] = re.findall(r"& sleep (\d+); kill", probe["exec"]["command"][-1])
+
+    assert int(wait) < probe["timeoutSeconds"]
+
+
 def test_nomad_starts_without_the_exporter() -> None:
     volumes = {volume["name"]: volume for volume in pod(TLS)["volumes"]}
 
