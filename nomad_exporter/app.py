@@ -9,7 +9,7 @@ import operator
 import os
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -17,7 +17,7 @@ from typing import Any
 from nomad_exporter import __version__, clock, logs
 from nomad_exporter.change_log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
 from nomad_exporter.chores import Chore
-from nomad_exporter.clock import Instant
+from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
@@ -67,6 +67,20 @@ _VERDICTS, _SYSTEMD = "check of verdicts", "message to systemd"
 """The names of the chores that can be hastened."""
 
 _log = logs.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Runtime:
+    """The clock, and the constructors of all parts that use threads or sockets. A simulation replaces them."""
+
+    clock: Clock = clock.now
+    transport: Callable[[Agent, SharedCredentials, Network], Transport] = Transport
+    schedule: Callable[..., Schedule] = Schedule
+    workers: Callable[[str], Workers] = Workers
+    chore: Callable[..., Chore] = Chore
+
+
+SYSTEM_RUNTIME = Runtime()
 
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
@@ -128,55 +142,64 @@ class Exporter:
         max_descriptor: float = math.inf,
         file_limit: float = math.inf,
         notify: Notify = lambda _: True,
+        runtime: Runtime = SYSTEM_RUNTIME,
     ) -> None:
+        self._runtime = runtime
+        self._clock = runtime.clock
         self._notify, self._is_ready, self._file_limit = notify, False, file_limit
         self._initial_config, self._config, self._load_config = config, config, load_config
         self.self_metrics = SelfMetrics(dropped_lines, has_process=not config.server.disable_exporter_metrics)
         self.record_reload("configuration", True)
         self._store = Store(config.agents, render_agent)
         self._change_log = ChangeLog(
-            clock.now, self._update, on_news=lambda: self._schedule.hasten_chore(_VERDICTS, MOMENT_SECONDS)
+            self._clock, self._update, on_news=lambda: self._schedule.hasten_chore(_VERDICTS, MOMENT_SECONDS)
         )
-        self._tokens = Tokens(clock.now)
-        self._workers = Workers("poll")
+        self._tokens = Tokens(self._clock)
+        self._workers = runtime.workers("poll")
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
         self._transports: Mapping[AgentKey, Transport] = {}
         self._agent_jobs: Mapping[AgentKey, Sequence[PollJob]] = {}
         self._lock = threading.Lock()
-        self._discoverer = Discoverer(self._store, self._workers.waiting, Chore("discovery", self._apply).request)
+        self._discoverer = Discoverer(
+            self._store,
+            clock=self._clock,
+            transport=runtime.transport,
+            waiting=self._workers.waiting,
+            on_round=runtime.chore("discovery", self._apply).request,
+        )
         self._discoveries = self._discoverer.configure(config.seeds)
         self._applied = config
         self._replace_agents(config)
-        self._schedule: Schedule = Schedule(
+        self._schedule: Schedule = runtime.schedule(
             jobs=self._jobs(),
-            clock=clock.now,
+            clock=self._clock,
             timetable=Timetable(),
             workers=self._workers,
             on_activity=self._store.record_activity,
             on_skip=self.self_metrics.count_skipped_polls,
             on_clock_step=self.self_metrics.count_clock_step,
         )
-        self.request_reload = Chore("reload", self.reload, ReloadError).request
+        self.request_reload = runtime.chore("reload", self.reload, ReloadError).request
         self.site = self._site(config)
 
     def start(self) -> None:
         """Start polling."""
-        self._store.record_activity(clock.now())
+        self._store.record_activity(self._clock())
         self.add_chore(_VERDICTS, CHECK_SECONDS, self._change_log.check)
         self._schedule.start()
         self._schedule.hasten_chore(_SYSTEMD, READY_SECONDS)
 
     def add_chore(self, name: str, seconds: float, work: Callable[[], None], through: CallSoon = operator.call) -> None:
         """Run ``work`` every ``seconds`` in a thread of its own; each request for it passes ``through`` a function."""
-        chore = Chore(name, work)
+        chore = self._runtime.chore(name, work)
         self._schedule.add_chore(name, seconds, lambda: through(chore.request))
 
     def report_to_systemd(self) -> None:
         """Report that the exporter is ready, unless systemd knows it, and that it polls."""
         if not self._is_ready:
             self._report_ready()
-        if self.site.is_polling(clock.now()):
+        if self.site.is_polling(self._clock()):
             self._notify(ALIVE)
 
     def _report_ready(self) -> None:
@@ -201,7 +224,7 @@ class Exporter:
 
         An agent with unchanged settings keeps its connections, its poll jobs and its snapshot.
         """
-        self._notify(reloading(clock.now()))
+        self._notify(reloading(self._clock()))
         try:
             self._reload()
         finally:
@@ -224,7 +247,7 @@ class Exporter:
 
     def record_reload(self, file: str, is_successful: bool) -> None:
         """Record the end of a reload of a kind of file in the metrics."""
-        self.self_metrics.record_reload(file, clock.now() if is_successful else None)
+        self.self_metrics.record_reload(file, self._clock() if is_successful else None)
 
     def _apply(self) -> None:
         """Apply the configuration and the newest discoveries. It reads no file: an unfinished edit stays out."""
@@ -240,7 +263,7 @@ class Exporter:
             if needed_files(len(self._applied.agents)) <= self._file_limit:
                 _warn_of_file_limit(fleet, self._file_limit)
             if fleet != self._applied:
-                self._store.record_activity(clock.now())
+                self._store.record_activity(self._clock())
                 self._replace_agents(fleet)
             self._schedule.replace(self._jobs())
             self.site = self._site(fleet)
@@ -261,14 +284,14 @@ class Exporter:
             transport.close()
 
     def _transport(self, agent: Agent) -> Transport:
-        return Transport(agent, self._credentials, self._network)
+        return self._runtime.transport(agent, self._credentials, self._network)
 
     def _build_poller(self, config: Config) -> Poller:
         return Poller(
             store=self._store,
             find_wire=partial(find_transport, self._transports),
             tokens=self._tokens,
-            clock=clock.now,
+            clock=self._clock,
             seconds=config.poll.timeout,
             sources=enabled_sources(autopilot=config.thresholds.autopilot),
             on_changes=self._change_log.log_changes,

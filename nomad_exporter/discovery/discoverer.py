@@ -9,11 +9,13 @@ from contextlib import closing
 from functools import partial
 from typing import Any
 
-from nomad_exporter import clock, logs
+from nomad_exporter import logs
+from nomad_exporter.clock import Clock
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import Round
 from nomad_exporter.discovery.trust import REFUSALS, Seed
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.sockets import Network, Waiting
@@ -36,9 +38,20 @@ class Discoverer:
     """The newest discovery of each cluster. Safe for threads.
 
     ``on_round`` is called after each round. A round runs in the context ``waiting``, so that polls go on beside it.
+    ``transport`` makes the transport to an agent that a round asks.
     """
 
-    def __init__(self, store: Store[Any], waiting: Waiting, on_round: Callable[[], object]) -> None:
+    def __init__(
+        self,
+        store: Store[Any],
+        *,
+        clock: Clock,
+        transport: Callable[[Agent, SharedCredentials, Network], Transport],
+        waiting: Waiting,
+        on_round: Callable[[], object],
+    ) -> None:
+        self._clock = clock
+        self._transport = transport
         self._store, self._waiting, self._on_round = store, waiting, on_round
         self._credentials, self._network = SharedCredentials(), Network()
         self._lock = threading.Lock()
@@ -71,10 +84,10 @@ class Discoverer:
             return JobOutcome.COMPLETED
         snapshots = (entry.snapshot for entry in self._store.entries())
         means = Round(
-            connect=lambda agent: closing(Transport(agent, self._credentials, self._network)),
-            clock=clock.now,
+            connect=lambda agent: closing(self._transport(agent, self._credentials, self._network)),
+            clock=self._clock,
             timeout=timeout,
-            deadline=clock.now() + ROUND_SECONDS,
+            deadline=self._clock() + ROUND_SECONDS,
             polled=[each for each in snapshots if each.agent.cluster == cluster and not each.agent.is_client],
             max_age=interval,
         )
