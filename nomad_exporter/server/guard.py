@@ -119,22 +119,32 @@ class Passwords:
         ``request`` is the one that brought the password: it is refused if its client does not wait for the answer.
         """
         hashed = users.get(user, "")
-        # The passwords themselves are not kept, so that no dump of the memory has them.
-        proof = hashlib.blake2b(hashed.encode() + password, key=self._key).digest()
-        if proof in self._verified:
+        cache_key = self._cache_key(user, hashed, password)
+        if hashed and cache_key in self._verified:
             return True
         work = max(map(_cost, users.values()))
         # Guesses at names that do not exist delay no user.
         turn = user if hashed else None
         try:
-            is_right = await self._lane.run(request, proof, partial(_matches, password, hashed, work), turn)
+            is_right = await self._lane.run(request, cache_key, partial(_matches, password, hashed, work), turn)
         except ClientLeft:
             return False
         if is_right:
-            self._verified[proof] = None
+            self._verified[cache_key] = None
             if len(self._verified) > MAX_VERIFIED:
                 del self._verified[next(iter(self._verified))]
         return is_right
+
+    def _cache_key(self, user: str, hashed: str, password: bytes) -> bytes:
+        """Return a digest that is equal only for the same user, hash and password.
+
+        The cache keeps digests instead of passwords, so that no dump of the memory has a password.
+        """
+        digest = hashlib.blake2b(key=self._key)
+        for part in (user.encode(), hashed.encode(), password):
+            # Without the lengths, a password that begins with a hash could pass for that hash and its password.
+            digest.update(b"%d:%b" % (len(part), part))
+        return digest.digest()
 
 
 def _cost(hashed: str) -> int:

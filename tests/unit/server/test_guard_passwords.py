@@ -92,6 +92,23 @@ def test_unknown_user_is_refused_with_the_password_of_another(checked: list[byte
     assert verify(passwords, ("bob", RIGHT)) == [False]
 
 
+@pytest.mark.parametrize("user", ["alice", "nobody", ""])
+@pytest.mark.parametrize("password", [RIGHT, HASH.encode() + RIGHT], ids=["password", "hash and password"])
+def test_cached_password_of_a_removed_user_admits_nobody(user: str, password: bytes) -> None:
+    passwords = Passwords()
+    assert verify(passwords, ("alice", RIGHT)) == [True]
+
+    assert not asyncio.run(passwords.verify({"bob": HASH}, user, password, REQUEST))
+
+
+def test_unknown_user_does_not_share_the_check_of_a_user() -> None:
+    user = ("alice", RIGHT)
+    unknown = ("nobody", HASH.encode() + RIGHT)
+
+    assert verify(Passwords(), user, unknown) == [True, False]
+    assert verify(Passwords(), unknown, user) == [False, True]
+
+
 def test_changed_hash_is_checked_again(checked: list[bytes]) -> None:
     passwords = Passwords()
     verify(passwords, ("alice", RIGHT))
