@@ -65,21 +65,25 @@ def read_identity(token: Secret) -> Validity | None:
 def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
     """Request the validity of the token that ``send`` sends; None if it has no end, or if the agent does not know.
 
-    A server without a leader fails: it may know the validity later.
+    Any status other than 200 and 404 is a failure: after an election or a rate limit, the agent may know the validity.
     """
     reply = send(PATH, seconds, 64 * KIB)
     if isinstance(reply, Failure):
         return reply
-    return Failure(FailureReason.STATUS, f"HTTP {reply.status}") if reply.status >= 500 else _decode(reply)
+    if reply.status == 404:
+        return None
+    if reply.status != 200:
+        return Failure(FailureReason.STATUS, f"HTTP {reply.status}")
+    return _decode(reply)
 
 
 def _decode(reply: Reply) -> Validity | None:
     """Return the validity in a reply. The body also contains the token itself, so nothing else is read of it."""
     try:
-        token = _TOKEN.decode(reply.body) if reply.status == 200 else None
+        token = _TOKEN.decode(reply.body)
     except msgspec.MsgspecError:
         return None
-    if token is None or token.expiration_time is None:
+    if token.expiration_time is None:
         return None
     return Validity(token.create_time.timestamp(), token.expiration_time.timestamp())
 
@@ -116,7 +120,8 @@ class Tokens:
     def find(self, cluster: str, token: Secret, send: Send, seconds: float) -> Validity | None:
         """Return the validity of a token; None if it has no end, or if it is not known.
 
-        Only the first call for a token of a cluster sends a request, with the timeout ``seconds``.
+        The first call for a token of a cluster sends a request, with the timeout ``seconds``. The answer is cached. If
+        the request fails, the first call after ``RETRY_SECONDS`` repeats it.
         """
         if is_identity(token):
             return read_identity(token)

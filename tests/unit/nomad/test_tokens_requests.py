@@ -27,7 +27,17 @@ def test_each_token_of_a_cluster_is_requested_once(reply: Reply) -> None:
     assert wire.paths == [PATH] * 3
 
 
-@pytest.mark.parametrize("failure", [REFUSED, Reply(500, b"No cluster leader")], ids=["no response", "no leader"])
+@pytest.mark.parametrize(
+    "failure",
+    [
+        pytest.param(REFUSED, id="no response"),
+        pytest.param(Reply(500, b"No cluster leader"), id="no leader"),
+        pytest.param(Reply(429, b"Your IP is issuing too many concurrent connections"), id="rate limit"),
+        pytest.param(Reply(403, b"Permission denied"), id="forbidden"),
+        pytest.param(Reply(401, b""), id="password of a proxy"),
+        pytest.param(Reply(307, b""), id="redirect"),
+    ],
+)
 def test_failed_request_is_repeated_later(failure: Reply | Failure) -> None:
     replies: dict[str, Reply | Failure] = {PATH: failure}
     clock, wire = FakeClock(), FakeWire(replies)
