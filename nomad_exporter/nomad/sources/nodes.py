@@ -145,6 +145,7 @@ class _Node(msgspec.Struct, rename="pascal"):
 _BODY = Decoder(list[msgspec.Raw])
 _NODE = Decoder(_Node)
 _ELIGIBILITIES = {"eligible": True, "ineligible": False}
+_INDEX_DIGITS = 20  # A Raft index has 64 bits.
 
 
 def decode(reply: Reply) -> Nodes:
@@ -168,14 +169,23 @@ def _decode_list(reply: Reply) -> Nodes:
     for raw in raw_nodes:
         if node := _decode_node(raw, decoder):
             nodes[node.id] = node
-    index = reply.headers.get(b"x-nomad-index")
     return Nodes(
         tuple(nodes.values()),
-        int(index) if index else None,
+        _decode_index(reply),
         reply.headers.get(b"x-nomad-nexttoken", b"").decode("latin-1"),
         tuple(decoder.invalid_fields),
         has_leader=reply.headers.get(b"x-nomad-knownleader") != b"false",
     )
+
+
+def _decode_index(reply: Reply) -> int | None:
+    """Return the Raft index in the headers; None if there is none. Raises ValueError, which quotes no header."""
+    header = reply.headers.get(b"x-nomad-index", b"").strip()
+    if not header:
+        return None
+    if not header.isdigit() or len(header) > _INDEX_DIGITS:
+        raise ValueError("header X-Nomad-Index is not a number")
+    return int(header)
 
 
 def _decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:

@@ -63,6 +63,21 @@ def test_recorded_node_has_all_fields() -> None:
     ]
 
 
+@pytest.mark.parametrize("index", [b"secret", b"-1", b"1_0", b"\xff", b"9" * 5000], ids=lambda index: repr(index[:6]))
+def test_invalid_index_is_a_failure_that_quotes_nothing(index: bytes) -> None:
+    failure = NODES.read(Reply(200, b"[]", {b"x-nomad-index": index}))
+
+    assert failure == Failure(FailureReason.DECODE, "header X-Nomad-Index is not a number")
+
+
+@pytest.mark.parametrize(("header", "index"), [(b"", None), (b"0", 0), (b"7 ", 7), (b"%d" % (2**64 - 1), 2**64 - 1)])
+def test_index_is_optional_and_has_64_bits(header: bytes, index: int | None) -> None:
+    answer = NODES.read(Reply(200, b"[]", {b"x-nomad-index": header}))
+
+    assert isinstance(answer, Nodes)
+    assert answer.index == index
+
+
 def test_pages_are_joined() -> None:
     answer = poll(FakeWire(PAGES))
     whole = NODES.read(recorded("workloads/leader/nodes.json"))
