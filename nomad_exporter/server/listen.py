@@ -36,6 +36,14 @@ MAX_PATH = 107
 """The maximum length of the path of a Unix socket, in bytes: no client could connect to a longer one."""
 
 
+class _RenamedSocket(socket.socket):
+    """A Unix socket whose file was renamed to ``path``. The system still reports the name that it was bound to."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(socket.AF_UNIX, socket.SOCK_STREAM)
+        self.path = path
+
+
 def listen(address: Listen, mode: int = DEFAULT_MODE) -> socket.socket:
     """Return a socket that listens on ``address``; a Unix socket has this ``mode``. Raise CannotListen if it cannot."""
     try:
@@ -47,7 +55,9 @@ def listen(address: Listen, mode: int = DEFAULT_MODE) -> socket.socket:
 
 
 def address_of(bound: socket.socket) -> Listen:
-    """Return the address of a socket, of which the system may have chosen the port."""
+    """Return the address at which clients reach a socket; the system may have chosen the port."""
+    if isinstance(bound, _RenamedSocket):
+        return Listen(path=str(bound.path))
     name = bound.getsockname()
     if isinstance(name, bytes):  # In the abstract namespace, which systemd and ss write with an @.
         return Listen(path="@" + name[1:].decode(errors="backslashreplace"))
@@ -112,7 +122,7 @@ def _unix(path: Path, mode: int) -> socket.socket:
         _require_stale(path)
     # Under a name of its own, nobody can connect before the socket has its mode and listens.
     temporary = path.with_name(f".{os.getpid()}")
-    bound = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    bound = _RenamedSocket(path)
     try:
         bound.bind(str(temporary))
         temporary.chmod(mode)

@@ -112,6 +112,13 @@ def test_unix_socket_is_listened_on(tmp_path: Path) -> None:
         assert can_connect(socket.AF_UNIX, path)
 
 
+def test_unix_socket_has_the_configured_address(tmp_path: Path) -> None:
+    address = Listen(path=str(tmp_path / "socket"))
+
+    with listen(address) as bound:
+        assert address_of(bound) == address
+
+
 @pytest.mark.parametrize("mode", [0o600, 0o660, 0o666])
 def test_unix_socket_has_its_mode_whatever_the_umask(tmp_path: Path, mode: int) -> None:
     path = tmp_path / "socket"
