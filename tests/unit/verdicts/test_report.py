@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.output import summarize, to_dict
+from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, ages, build_report, check_state, details
 from nomad_exporter.verdicts.verdict import Verdict
@@ -84,6 +84,31 @@ def test_summary_is_ok_if_no_agent_is_failing() -> None:
         "message": "3 of 3 agents ready.",
         "remedy": "None.",
     }
+
+
+@pytest.mark.parametrize("question", [*Question, "health"])
+def test_summary_of_no_agents_is_not_ok(question: str) -> None:
+    assert summarize(question, 0, 0, []) == {
+        "ok": False,
+        "reason": "not_discovered",
+        "message": "No agent is known.",
+        "remedy": VERDICT_REASONS[VerdictReason.NOT_DISCOVERED].remedy,
+    }
+
+
+def test_summary_of_no_clusters_is_not_ok() -> None:
+    assert clusters_to_dict([]) == {
+        "ok": False,
+        "reason": "unknown",
+        "message": "Do not stop a server: no cluster is known.",
+        "remedy": VERDICT_REASONS[VerdictReason.UNKNOWN].remedy,
+        "clusters": [],
+    }
+
+
+def test_summary_needs_a_failing_report_unless_all_agents_are_healthy() -> None:
+    with pytest.raises(ValueError, match="failing must have a report"):
+        summarize(Question.QUORUM, 3, 2, [])
 
 
 def test_summary_has_reason_and_remedy_of_first_failing_agent() -> None:
