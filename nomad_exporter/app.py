@@ -21,7 +21,13 @@ from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.config.watch import WATCH_SECONDS, WEB_WATCH_SECONDS, CurrentWebConfig, FileWatch, refuse_loss
+from nomad_exporter.config.watch import (
+    WATCH_SECONDS,
+    WEB_WATCH_SECONDS,
+    CurrentWebConfig,
+    FileWatch,
+    reject_unsafe_reload,
+)
 from nomad_exporter.discovery.discoverer import Discoverer, log_discoveries
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.listeners import format_address, open_listeners
@@ -233,7 +239,7 @@ class Exporter:
     def _reload(self) -> None:
         try:
             config = self._load_config()
-            refuse_loss(config.file, self._config.keys, config.keys)
+            reject_unsafe_reload(self._config, config)
         except (ConfigError, DocumentError) as error:
             self.record_reload("configuration", False)
             _log.error("reload failed, keeping the current configuration", error=error)

@@ -80,16 +80,21 @@ class File:
     agents: tuple[AgentEntries, ...] | None = None
     """None if the file lists no agents."""
     seeds: tuple[AgentEntries, ...] | None = None
-    """The entries of ``discover``; None if there is no such key."""
+    """The entries of ``discover``; None if there are none."""
+    has_discover: bool = False
+    """Whether the file has the key ``discover``, even with an empty list."""
     warnings: tuple[str, ...] = ()
     """About former names of keys."""
 
     @property
     def keys(self) -> frozenset[str]:
-        """The sections that have a value."""
-        return frozenset(
-            {SETTINGS[field].section for field in self.settings} | ({"agents"} if self.agents or self.seeds else set())
-        )
+        """The sections that the file sets. Seeds count as ``agents``, too, so that discovery can replace a list."""
+        keys = {SETTINGS[field].section for field in self.settings}
+        if self.agents or self.seeds:
+            keys.add("agents")
+        if self.has_discover:
+            keys.add(DISCOVER)
+        return frozenset(keys)
 
 
 def read(path: Path | None) -> File:
@@ -110,7 +115,7 @@ def read(path: Path | None) -> File:
     for key in ("agents", DISCOVER):
         if key in top and not (agents or seeds):
             top[key].fail("must list at least one agent")
-    return File(settings, nodes, agents or None, seeds or None, warnings)
+    return File(settings, nodes, agents or None, seeds or None, has_discover=DISCOVER in top, warnings=warnings)
 
 
 def _setting_nodes(top: Mapping[str, Node]) -> tuple[Mapping[str, Node], tuple[str, ...]]:
@@ -174,6 +179,9 @@ def build_seeds(listed: tuple[AgentEntries, ...], settings: Settings, host_name:
     """Return the seeds that a file lists, as ``build_agents`` returns its agents."""
     base, seeds = replace(settings, **_UNSET), []
     for entries in listed:
+        # A seed without networks has no limit, which is the opposite of what an empty list says.
+        if "allow" in entries and entries["allow"].is_empty:
+            entries["allow"].fail("must list at least one network; remove the key to allow every network")
         try:
             seeds.append(build_seed(_with_entries(base, DISCOVER, entries), _build_agent(entries, base, host_name)))
         except ConfigError as error:

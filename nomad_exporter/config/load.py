@@ -153,6 +153,8 @@ def _build_fleet(
     raw: RawSettings, file: File, settings: Settings, host_name: str, get_node_name: GetNodeName
 ) -> tuple[tuple[Agent, ...], tuple[Seed, ...], Iterable[str]]:
     """Return the listed agents, the seeds, and warnings about them."""
+    if raw.origins("allow") and not settings.allow:  # A variable with only white space would set no limit.
+        raise ConfigError("allow", "must list at least one network")
     if file.seeds and settings.allow:  # Ignored like the other flags, it would seem to protect the token.
         raise ConfigError("allow", "does not apply to the configuration file; set allow in its entries of discover")
     if file.agents or file.seeds:

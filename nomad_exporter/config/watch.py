@@ -1,28 +1,44 @@
-"""Files that are read again while the exporter runs: when one has changed, and what it must not lose."""
+"""Reloads of files while the exporter runs: how a change is detected, and what a reload must not remove."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from nomad_exporter import logs
 from nomad_exporter.config.errors import ConfigError, DocumentError
+from nomad_exporter.config.model import Config
+from nomad_exporter.config.settings import DISCOVER
 from nomad_exporter.credential_files import Fingerprint, fingerprint
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.server.guard import WebConfig
+from nomad_exporter.verdicts.verdict import format_list
 
-LASTING = ("agents", "tls_server_config", "client_ca", "client_auth_type", "client_allowed_sans", "basic_auth_users")
+PROTECTED_KEYS = (
+    "agents",
+    "tls_server_config",
+    "client_ca",
+    "client_auth_type",
+    "client_allowed_sans",
+    "basic_auth_users",
+)
 """Keys that only a restart can remove: without them, the exporter would monitor this machine, or serve everyone."""
 
 Keys = frozenset[str]
 """The keys that a file sets to a value."""
 
 
-def refuse_loss(file: Path | None, before: Keys, after: Keys) -> None:
-    """Raise DocumentError if ``file`` no longer sets one of the ``LASTING`` keys, or anything at all."""
-    # Content that was lost by accident looks like a decision.
-    lost = [key for key in LASTING if key in before - after] if after else sorted(before)
-    if lost:
-        raise DocumentError(f"{file} no longer sets {', '.join(lost)}; restart the exporter if that is intended")
+def reject_removed_keys(file: Path | None, before: Keys, after: Keys) -> None:
+    """Raise DocumentError if ``file`` no longer sets one of the ``PROTECTED_KEYS``, or has become empty."""
+    # A key that a template or an editor has lost looks the same as a key that was removed on purpose.
+    removed = [key for key in PROTECTED_KEYS if key in before - after] if after else sorted(before)
+    if removed:
+        raise _removal_error(file, ", ".join(removed))
+
+
+def _removal_error(file: Path | None, removed: str) -> DocumentError:
+    return DocumentError(f"{file} no longer sets {removed}; restart the exporter if that is intended")
 
 
 # The web configuration.
@@ -44,10 +60,10 @@ def load_web_config(file: Path | None) -> WebConfig:
 
 
 class CurrentWebConfig:
-    """``value`` is the newest configuration that is valid and has not lost what protects the pages.
+    """The web configuration in use. ``value`` is the newest one that is valid and has not lost a protected key.
 
-    The first one must be valid: raises ConfigError or DocumentError. After each change of the files, ``on_reload`` is
-    called with whether it is in use.
+    Raises ConfigError or DocumentError if the first configuration is invalid. After each change of the files,
+    ``on_reload`` is called with whether the reload succeeded.
     """
 
     def __init__(self, file: Path | None, on_reload: Callable[[bool], object] = lambda _: None) -> None:
@@ -74,7 +90,7 @@ class CurrentWebConfig:
 
     def _read(self) -> None:
         value = load_web_config(self._file)
-        refuse_loss(self._file, self.value.keys, value.keys)
+        reject_removed_keys(self._file, self.value.keys, value.keys)
         self.value, self._newest = value, value.fingerprint
 
     def _report(self, error: str) -> None:
@@ -92,11 +108,46 @@ WATCH_SECONDS = 5.0
 """How often a watched file is read; it is loaded once two readings in a row are equal."""
 
 
-class FileWatch:
-    """Notices that the content of the file at ``path`` has changed since the creation of this object, and rests.
+def reject_unsafe_reload(before: Config, after: Config) -> None:
+    """Raise DocumentError if a reload would lose ``discover``, one of the ``PROTECTED_KEYS``, or a seed's ``allow``.
 
-    The content decides, because a mounted ConfigMap changes by a symbolic link, with any modification time. A file that
-    cannot be read has no content.
+    A reload may remove the seeds of a cluster. To remove the last seed, the file must say ``discover: []``.
+    """
+    if before.seeds and DISCOVER in before.keys - after.keys:
+        remedy = "if that is intended, list the agents and set discover: [], or restart the exporter"
+        raise DocumentError(f"{after.file} no longer sets discover; {remedy}")
+    reject_removed_keys(after.file, before.keys, after.keys)
+    addresses = [str(seed.agent.address) for seed in after.seeds if _has_lost_allow(seed, before.seeds)]
+    if addresses:
+        raise _removal_error(after.file, f"allow for {format_list(addresses)}")
+
+
+def _has_lost_allow(seed: Seed, earlier_seeds: Sequence[Seed]) -> bool:
+    """Return whether ``seed`` has no ``allow``, although an earlier seed of its region or at its address had one."""
+    if seed.allow:
+        return False
+    same_region = [earlier for earlier in earlier_seeds if _can_share_region(earlier.agent, seed.agent)]
+    if any(earlier.allow for earlier in same_region):
+        return True
+    # One load balancer can be the seed of several regions, of which only some have ``allow``.
+    if any(earlier.agent.address == seed.agent.address for earlier in same_region):
+        return False
+    # The address identifies a seed whose cluster or region was renamed in the same edit.
+    return any(earlier.allow for earlier in earlier_seeds if earlier.agent.address == seed.agent.address)
+
+
+def _can_share_region(one: Agent, other: Agent) -> bool:
+    """Return whether two seeds can lead to the same agents. A seed without a region can lead to any of its cluster."""
+    if one.cluster != other.cluster:
+        return False
+    return not one.region or not other.region or one.region == other.region
+
+
+class FileWatch:
+    """Detects that a file has changed and is no longer being written.
+
+    It compares the content, because Kubernetes updates a mounted ConfigMap through a symbolic link, with any
+    modification time. A file that cannot be read has no content.
     """
 
     def __init__(self, path: Path) -> None:
@@ -104,7 +155,7 @@ class FileWatch:
         self._content = self._newest = self._read()
 
     def has_changed(self) -> bool:
-        """Return whether the content is that of the last call, and differs from that of the last change."""
+        """Return True once for each change, as soon as two calls in a row have read the same new content."""
         before, self._newest = self._newest, self._read()
         # Half a file can be valid, so a file that is still being written must not be loaded.
         if self._newest != before or self._newest == self._content:

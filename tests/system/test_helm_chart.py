@@ -301,6 +301,7 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "token in the ConfigMap": ({"config": {"agents": [{"address": "a", "token": "x"}]}}, r"\btoken\b"),
     "password in the ConfigMap": ({"config": {"defaults": {"http_auth": "a:b"}}}, r"\bhttp_auth\b"),
     "password in an address": ({"config": {"agents": [{"address": "https://a:b@c"}]}}, r"agents.0.address"),
+    "empty allow": ({"config": {"discover": [{"address": "https://a", "allow": []}]}}, r"discover.0.allow"),
     "duration without a unit": ({"config": {"poll": {"interval": 15}}}, r"poll.interval.*string"),
     "unknown alert": (with_alerts(NomadQuorumLoss={}), r'unknown alert "NomadQuorumLoss" \(known: .*NomadQuorumLost,'),
     "unknown severity": (

@@ -597,3 +597,19 @@ def test_variable_in_token_is_refused_without_quoting_it(load: LoadText) -> None
 def test_variable_in_label_is_refused(load: LoadText, label: str) -> None:
     with pytest.raises(DocumentError, match=r"labels\.rack: must not contain a variable or template"):
         load(f"agents: [{{address: 'http://a:4646', labels: {{{label}}}}}]")
+
+
+# The networks of discovered agents.
+
+
+@pytest.mark.parametrize("empty", ["[]", "", '""', "{}"])
+def test_empty_allow_is_refused(error_of: ErrorOf, empty: str) -> None:
+    assert error_of(f"discover:\n- address: https://10.0.0.1:4646\n  allow: {empty}\n") == (
+        "fleet.yml:3: discover[0].allow: must list at least one network; remove the key to allow every network"
+    )
+
+
+def test_allow_is_no_default(error_of: ErrorOf) -> None:
+    error = error_of("defaults: {allow: []}\ndiscover: [{address: 'https://10.0.0.1:4646'}]")
+
+    assert error.startswith("fleet.yml:1: defaults.allow: unknown key")
