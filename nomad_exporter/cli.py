@@ -31,7 +31,7 @@ from nomad_exporter.cli_options import (
 )
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import File
-from nomad_exporter.config.load import check_credentials, load_config, locate, read_file
+from nomad_exporter.config.load import GetNodeName, RawSettings, check_credentials, load_config, locate, read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.logs import printable
 from nomad_exporter.nomad.agent import Agent
@@ -176,7 +176,7 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
     # Created before the file is loaded, so that no change is missed.
     watch = _watch(raw.file) if auto_reload else None
     # The node name is requested once, so that a reload does not rename the agent.
-    load = partial(load_config, raw, socket.gethostname(), cache(_node_name))
+    load = partial(_load_config, raw, socket.gethostname(), cache(_node_name))
     file = read_file(raw)
     config = load(file)
     try:
@@ -189,6 +189,22 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
         return run(config, load, watch)
     except ConfigError as error:
         raise locate(error, raw, file) from None
+
+
+def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, content: File | None = None) -> Config:
+    """Return the configuration for a start, a reload or ``--config.check``. Raises ConfigError or DocumentError.
+
+    In addition to ``load_config``, check the path of the metrics against the routes, which ``config`` does not know.
+    """
+    file = content or read_file(raw)
+    config = load_config(raw, host_name, get_node_name, file)
+    from nomad_exporter.listeners import check_telemetry_path
+
+    try:
+        check_telemetry_path(config.server)
+    except ConfigError as error:
+        raise locate(error, raw, file) from None
+    return config
 
 
 def _check_config(config: Config, file: File) -> int:

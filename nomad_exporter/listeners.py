@@ -25,6 +25,13 @@ PROBE_SHARE = 1 / 3
 GetSite = Callable[[], Site]
 
 
+def check_telemetry_path(config: ServerConfig) -> None:
+    """Raise ConfigError if the path of the metrics is already the path of something else."""
+    others = {route.path for route in ROUTES} - {"/", "/metrics"}
+    if config.telemetry_path in others:
+        raise ConfigError("telemetry_path", f"must not be the path of another page (got {config.telemetry_path!r})")
+
+
 def open_listeners(
     config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int
 ) -> list[Listener]:
@@ -38,9 +45,6 @@ def open_listeners(
 
 def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int) -> Listener:
     """Return the listener for all pages. Every request passes the functions from the last to the first."""
-    others = {route.path for route in ROUTES} - {"/", "/metrics"}
-    if config.telemetry_path in others:
-        raise ConfigError("telemetry_path", f"must not be the path of another page (got {config.telemetry_path!r})")
     routes = build_routes(config.telemetry_path)
     respond = responder(get_site, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)

@@ -407,6 +407,40 @@ def test_version_is_one_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert only_line(capsys.readouterr().out).startswith(f"nomad-exporter, version {__version__} (python 3.")
 
 
+@pytest.mark.parametrize("arguments", [[], ["--config.check"]], ids=["start", "check"])
+def test_telemetry_path_of_another_page_is_refused(arguments: list[str]) -> None:
+    ended = run("--web.listen-address=127.0.0.1:0", "--web.telemetry-path=/health", *arguments)
+
+    assert (ended.returncode, ended.stdout) == (2, "")
+    assert only_line(ended.stderr) == (
+        "nomad-exporter: --web.telemetry-path must not be the path of another page (got '/health')"
+    )
+
+
+def test_reload_refuses_a_telemetry_path_that_would_fail_the_next_start(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    file = tmp_path / "fleet.yml"
+    file.write_text("web: {telemetry_path: /nomad}")
+
+    def reload(_: Config, load_config: Callable[[], Config], __: object) -> None:
+        file.write_text("web: {telemetry_path: /health}")
+        load_config()
+
+    monkeypatch.setattr("nomad_exporter.app.run", reload)
+
+    with pytest.raises(DocumentError, match=r"fleet\.yml:1: web\.telemetry_path: must not be the path of another page"):
+        command().main([f"--config.file={file}"], standalone_mode=False)
+
+
+@pytest.mark.parametrize("blank", [" ", "\n"])
+def test_blank_variable_for_allow_is_refused(load: LoadArguments, monkeypatch: pytest.MonkeyPatch, blank: str) -> None:
+    monkeypatch.setenv("NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW", blank)
+
+    with pytest.raises(ConfigError, match="NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW must list at least one network"):
+        load("--nomad.discover")
+
+
 def test_config_check_prints_summary_and_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
