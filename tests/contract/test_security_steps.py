@@ -1,4 +1,4 @@
-"""The steps to mutual TLS in docs/security.md, as a user copies them."""
+"""The ACL policy and the steps to mutual TLS in docs/security.md, as a user copies them."""
 
 from __future__ import annotations
 
@@ -81,6 +81,13 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
     shell = Shell(tmp_path)
     yield shell
     shell.close()
+
+
+def test_printed_policy_is_that_of_the_repository() -> None:
+    [printed] = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
+    policy = (Path(__file__).parents[2] / "deploy/nomad/policy.hcl").read_text()
+
+    assert printed.splitlines() == [line for line in policy.splitlines() if not line.startswith("#")]
 
 
 def test_steps_lead_to_mutual_tls(shell: Shell) -> None:
