@@ -30,10 +30,12 @@ class Connections(HTTPAdapter):
 
     ``trust`` is None without TLS. ``certificates`` are the expiry times of those of the newest connection.
     ``closures`` is how often the agent closed an idle connection, as it does when its process ends.
+    Without ``can_keep``, each connection is closed after its request.
     """
 
-    def __init__(self, agent: Agent, trust: Trust | None, network: Network) -> None:
+    def __init__(self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True) -> None:
         super().__init__()
+        self._can_keep = can_keep
         self.trust, self.certificates = trust, Certificates()
         self.closures = 0
         self._agent, self._network = agent, network
@@ -77,7 +79,7 @@ class Connections(HTTPAdapter):
         except BaseException:
             kept.sock.close()
             raise
-        if response.is_reusable:
+        if response.is_reusable and self._can_keep:
             self._keep(kept)
         else:
             kept.sock.close()

@@ -38,10 +38,14 @@ _NO_CERTIFICATES = Certificates()
 
 
 class Transport:
-    """The HTTP transport to ``agent``, safe for use by two threads at the same time; ``files`` has its credentials."""
+    """The HTTP transport to ``agent``, safe for use by two threads at the same time; ``files`` has its credentials.
 
-    def __init__(self, agent: Agent, files: SharedCredentials, network: Network) -> None:
+    Without ``can_keep``, each connection is closed after its request, which saves open files.
+    """
+
+    def __init__(self, agent: Agent, files: SharedCredentials, network: Network, *, can_keep: bool = True) -> None:
         self.agent, self._files, self._network = agent, files, network
+        self._can_keep = can_keep
         self._lock = threading.Lock()
         self._connections: Connections | None = None
         self._earlier_closures = 0
@@ -61,7 +65,10 @@ class Transport:
         try:
             outcome = self._get(path, deadline, body_limit)
         except Exception as error:  # noqa: BLE001  # The contract of this module: it never raises.
-            outcome, is_refused = classify(error, seconds), is_certificate_refused(error)
+            outcome = classify(error, seconds)
+            is_refused = is_certificate_refused(error)
+            if self.agent.is_discovered and outcome.reason is FailureReason.TLS:
+                outcome = replace(outcome, remedy=_tls_remedy_after_discovery(self.agent, outcome))
         if self._is_new(outcome) and is_refused and self._connections:
             has_ended = self._connections.read_refused_certificate(deadline)
             self._last_failure = self._last_failure if has_ended else None  # The next failure is new again.
@@ -111,7 +118,7 @@ class Transport:
         request.method = "GET"
         request.url, request.headers = self._base_url + path, self._prepare_headers(token)  # type: ignore[assignment]  # any mapping
         response = self._current_connections(deadline).send(request, timeout=Limits(deadline, body_limit))
-        return Reply(response.status_code, response.content, response.headers)
+        return Reply(response.status_code, response.content, response.headers, has_sent_token=bool(token))
 
     def _prepare_headers(self, token: str | None) -> dict[str, str]:
         """Return the headers of all requests with ``token``. Raises InvalidURL for an invalid host name."""
@@ -132,7 +139,7 @@ class Transport:
             previous = self._connections
             if previous and previous.trust is trust:
                 return previous
-            self._connections = Connections(self.agent, trust, self._network)
+            self._connections = Connections(self.agent, trust, self._network, can_keep=self._can_keep)
             self._last_failure = None
             if previous:
                 self._earlier_closures += previous.closures
@@ -164,6 +171,21 @@ def _auth_headers(agent: Agent, token: str | None) -> Mapping[str, str]:
     if basic_auth := agent.credentials.basic_auth:
         headers["Authorization"] = basic_auth.to_header()
     return headers
+
+
+def _tls_remedy_after_discovery(agent: Agent, failure: Failure) -> str:
+    """Return the remedy for a TLS failure of a discovered agent, whose address and server name discovery chooses."""
+    if failure.is_wrong_name:
+        return (
+            f"Give the agent a certificate with the name {agent.tls.server_name}, which discovery requires. "
+            "To keep the agent's certificate, list the agent under agents in --config.file, and set its server_name "
+            "to a name in that certificate."
+        )
+    return (
+        "Check that the agent has TLS on (tls.http), and that --nomad.ca-file has the CA of the agent's certificate. "
+        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. "
+        "If the agent needs TLS settings of its own, list the agent under agents in --config.file."
+    )
 
 
 # From an exception to the reason and the detail of a failure.

@@ -47,6 +47,8 @@ class Reply:
     status: int
     body: bytes
     headers: Mapping[bytes, bytes] = field(default_factory=dict, compare=False)
+    has_sent_token: bool = field(default=True, compare=False, kw_only=True)
+    """Whether the request had an ACL token."""
 
 
 class NoLeader(Exception):
@@ -87,6 +89,12 @@ TOKEN_ERRORS = (
     b"invalid claims",
 )
 """What Nomad's errors about the token itself contain, in lower case."""
+
+ANONYMOUS_REMEDY = (
+    "Create an ACL token with the read-only policy in docs/security.md. Save its Secret ID in a file, and set "
+    "--nomad.token-file to that file. You can also set NOMAD_TOKEN, or token_file for one agent in --config.file."
+)
+"""The remedy if a request without a token is denied."""
 
 Send = Callable[[str, float, int], Reply | Failure]
 """Sends ``GET path`` with a timeout in seconds and a maximum size of the response body in bytes."""
@@ -166,6 +174,9 @@ def _classify_status(reply: Reply) -> Failure:
     text = reply.body[:4096].lower()
     is_about_token = any(error in text for error in TOKEN_ERRORS)
     has_foreign_body = not (is_about_token or text.startswith(NOMAD_ERRORS))
+    if reply.status in (401, 403) and not reply.has_sent_token:
+        detail = f"HTTP {reply.status}: permission denied, and no token is set"
+        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, remedy=ANONYMOUS_REMEDY)
     if reply.status in (401, 403) or (reply.status == 500 and is_about_token):
         detail = f"HTTP {reply.status}: token rejected, or without permission"
         return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body)

@@ -1,0 +1,75 @@
+"""Failures whose cause the transport knows exactly: a missing token, and the certificate of a discovered agent."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.clock import now
+from nomad_exporter.nomad.agent import Agent, Credentials, Tls
+from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.transport import Transport
+from tests.support.agents import RecordedAgent
+from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentials, tls_agent
+from tests.support.waiting import PATIENCE
+
+DENYING = "2.0.5/acl/anonymous"
+
+
+def failure_of(agent: Agent) -> Failure:
+    with closing(Transport(agent, fresh_credentials(), Network())) as wire:
+        failure = SELF.poll(wire.get, now, PATIENCE)
+    assert isinstance(failure, Failure)
+    return failure
+
+
+def test_denial_without_a_token_says_how_to_set_one() -> None:
+    with RecordedAgent(DENYING) as recorded:
+        failure = failure_of(Agent("s1", recorded.address, Credentials()))
+
+    assert str(failure) == "unauthorized: HTTP 403: permission denied, and no token is set"
+    assert "--nomad.token-file" in failure_remedy(failure)
+    assert failure.proves_life
+
+
+def test_denial_with_a_token_is_about_that_token() -> None:
+    with RecordedAgent(DENYING) as recorded:
+        failure = failure_of(Agent("s1", recorded.address, CREDENTIALS))
+
+    assert failure.detail == "HTTP 403: token rejected, or without permission"
+    assert failure_remedy(failure) == FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
+
+
+@pytest.mark.parametrize("name", ["client.global.nomad", "server.east.nomad"])
+def test_discovered_agent_needs_a_certificate_with_the_required_name(
+    name: str, ca_file: Path, server_context: ServerContext
+) -> None:
+    with tls_agent(server_context("server.global.nomad")) as address:
+        agent = Agent("a1", address, tls=Tls(ca_file=ca_file, server_name=name), is_discovered=True)
+        remedy = failure_remedy(failure_of(agent))
+
+    assert f"a certificate with the name {name}" in remedy
+    assert "under agents" in remedy
+    assert "--nomad.server-name" not in remedy
+
+
+def test_listed_agent_may_get_another_server_name(ca_file: Path, server_context: ServerContext) -> None:
+    with tls_agent(server_context("server.global.nomad")) as address:
+        failure = failure_of(Agent("a1", address, tls=Tls(ca_file=ca_file)))
+
+    assert "--nomad.server-name" in failure_remedy(failure)
+
+
+def test_discovered_agent_with_an_unknown_ca_needs_only_the_ca_file(
+    other_ca_file: Path, server_context: ServerContext
+) -> None:
+    tls = Tls(ca_file=other_ca_file, server_name="client.global.nomad")
+    with tls_agent(server_context("client.global.nomad")) as address:
+        remedy = failure_remedy(failure_of(Agent("a1", address, tls=tls, is_discovered=True)))
+
+    assert "--nomad.ca-file" in remedy
+    assert "--nomad.server-name" not in remedy
