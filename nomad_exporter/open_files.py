@@ -6,8 +6,6 @@ import contextlib
 import resource
 from dataclasses import dataclass
 
-from nomad_exporter.server.protocol import MAX_CONNECTIONS
-
 RESERVED_FILES = 200
 """How many open files polls leave to the web server, the log and the configuration."""
 
@@ -29,8 +27,16 @@ class FileShares:
 
 def share_files(limit: int) -> FileShares:
     """Return the shares of a limit. With few files, polls leave half of them, and ten clients can connect."""
-    polls = max(limit - RESERVED_FILES, limit // 2)
+    # Imported here: it loads the web server, which the command check does not need.
+    from nomad_exporter.server.protocol import MAX_CONNECTIONS
+
+    polls = files_for_polls(limit)
     return FileShares(limit, polls, min(MAX_CONNECTIONS, max(limit - polls - OTHER_FILES, 10)))
+
+
+def files_for_polls(limit: int) -> int:
+    """Return how many of ``limit`` open files polls may use."""
+    return max(limit - RESERVED_FILES, limit // 2)
 
 
 def needed_files(agents: int) -> int:

@@ -7,7 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache, partial, reduce
 from math import ceil
 from pathlib import Path
@@ -16,15 +16,17 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.check.budget import UNLIMITED, Budget, plan_budget
 from nomad_exporter.clock import Clock, Instant, now
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.models import AgentSelf, Health
 from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.nomad.transport import Transport
+from nomad_exporter.open_files import raise_file_limit
 from nomad_exporter.polling.poller import Wire, poll, sources_to_poll
 from nomad_exporter.polling.replication import REPLICATION_SECONDS
 from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
@@ -38,49 +40,67 @@ GRACE_SECONDS = 0.1
 NOT_POLLED = Failure(FailureReason.INTERNAL, "not polled: the time of the check was used up by other agents")
 """The failure of a poll that did not begin."""
 
+CUT_SHORT = Failure(FailureReason.INTERNAL, "the check had too little time left to wait for a response")
+"""The failure of a poll that timed out before the agent had had a fair time to respond."""
+
 Connect = Callable[[Agent], Wire]
 """Returns the wire to an agent."""
 
 
 def poll_agents(
-    agents: Iterable[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float, warn: Warn
+    agents: Collection[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float, warn: Warn
 ) -> Sequence[Snapshot]:
     """Poll the ``agents`` within ``seconds``, and of the ``configured`` ones those that the answers depend on."""
     credentials, network, deadline = SharedCredentials(warn=warn), Network(), now() + seconds
-    connect = cache(lambda agent: Transport(agent, credentials, network))
-    fleet = collect({agent: connect(agent) for agent in agents}, sources, now, seconds)
-    fleet = identify(fleet, connect, now, deadline)
-    fleet += poll_leaders(fleet, configured, connect, now, deadline)
-    return poll_again(fleet, connect, now, time.sleep, deadline)
+    budget = plan_budget(seconds, len(agents), raise_file_limit())
+    connect = cache(lambda agent: Transport(agent, credentials, network, can_keep=budget.can_keep_connections))
+    fleet = collect({agent: connect(agent) for agent in agents}, sources, now, seconds, budget)
+    fleet = identify(fleet, connect, now, deadline, budget)
+    fleet += poll_leaders(fleet, configured, connect, now, deadline, budget)
+    return poll_again(fleet, connect, now, time.sleep, deadline, budget)
 
 
 def collect(
-    wires: Mapping[Agent, Wire], sources: Collection[Source[Any]], clock: Clock, seconds: float
+    wires: Mapping[Agent, Wire],
+    sources: Collection[Source[Any]],
+    clock: Clock,
+    seconds: float,
+    budget: Budget = UNLIMITED,
 ) -> list[Snapshot]:
     """Poll ``sources`` once, and return a snapshot of each agent. Raises nothing.
 
-    Returns after at most ``seconds`` and ``GRACE_SECONDS``. A poll that has not ended by then has timed out; one that
-    did not begin is a failure of the check, which proves nothing about the agent.
+    Returns after at most ``seconds`` and ``GRACE_SECONDS``. A poll that has not ended by then has timed out.
+    A poll that did not begin, or that timed out after less than the fair time of the ``budget``, is a failure of the
+    check and proves nothing about the agent.
     """
     began = clock()
-    agents = {agent: _AgentPolls(agent, sources) for agent in wires}
+    agents = {agent: _AgentPolls(agent, sources, budget) for agent in wires}
     # As many threads for an agent as sources to begin with: a leader that delays the response about health does not
     # shorten the time for the others.
     first = [(agent, polls) for source in sources for agent, polls in agents.items() if source in polls.first]
     # With more polls than threads, a poll gets less time, so that hanging agents leave time for all others.
-    limit = seconds / max(1, ceil(len(first) / MAX_THREADS))
+    threads = min(MAX_THREADS, budget.max_threads)
+    limit = seconds / max(1, ceil(len(first) / threads))
     tasks = [partial(_poll_claimed, polls, wires[agent], clock, began + seconds, limit) for agent, polls in first]
-    _run_all(tasks, clock, began + (seconds + GRACE_SECONDS))
+    _run_all(tasks, threads, clock, began + (seconds + GRACE_SECONDS))
     return [polls.snapshot_after(began, seconds) for polls in agents.values()]
 
 
-def identify(fleet: Iterable[Snapshot], connect: Connect, clock: Clock, deadline: Instant) -> list[Snapshot]:
+def is_cut_short(failure: Failure) -> bool:
+    """Return whether the failure is ``CUT_SHORT``, with or without a partial response."""
+    return failure.detail == CUT_SHORT.detail
+
+
+def identify(
+    fleet: Iterable[Snapshot], connect: Connect, clock: Clock, deadline: Instant, budget: Budget = UNLIMITED
+) -> list[Snapshot]:
     """Return the fleet after a poll of ``self`` of each agent that has no health endpoint.
 
     Nomad before 0.7 has none, and neither has another service.
     """
     unknown = [snapshot.agent for snapshot in fleet if _lacks_health(snapshot)]
-    polled = collect({agent: connect(agent) for agent in unknown}, (SELF,), clock, max(0.0, deadline.since(clock())))
+    seconds = max(0.0, deadline.since(clock()))
+    polled = collect({agent: connect(agent) for agent in unknown}, (SELF,), clock, seconds, budget)
     readings = {snapshot.agent: reading for snapshot in polled if (reading := snapshot[SELF].last)}
     return [apply(each, readings[each.agent])[0] if each.agent in readings else each for each in fleet]
 
@@ -90,39 +110,70 @@ def _lacks_health(snapshot: Snapshot) -> bool:
     return snapshot[SELF].last is None and failure is not None and failure.status == 404
 
 
+@dataclass(frozen=True, slots=True)
+class _Claim:
+    """The begin of a poll: its timeout, and the CPU time of the process until then, both in seconds."""
+
+    timeout: float
+    cpu_seconds: float
+
+
 class _AgentPolls:
     """The polls of one agent, shared by several threads: each source is claimed by one of them.
 
     ``first`` are the sources to poll before anything is known of the agent.
     """
 
-    def __init__(self, agent: Agent, enabled: Collection[Source[Any]]) -> None:
+    def __init__(self, agent: Agent, enabled: Collection[Source[Any]], budget: Budget) -> None:
         self._agent, self._enabled = agent, enabled
+        self._budget = budget
         self._lock = threading.Lock()
-        self._claimed: set[Source[Any]] = set()
+        self._claimed: dict[Source[Any], _Claim] = {}
         self._readings: dict[Source[Any], Reading[Any]] = {}
         self.first = sources_to_poll(Snapshot(agent), enabled)
 
-    def claim(self) -> Source[Any] | None:
-        """Claim a source that is to be polled, as far as the readings show; return None if all are claimed."""
+    def claim(self, timeout: float) -> Source[Any] | None:
+        """Claim a source for a poll of ``timeout`` seconds; return None if the readings show no source that is left."""
         with self._lock:
             to_poll = sources_to_poll(self._snapshot(self._readings), self._enabled)
             source = next((source for source in to_poll if source not in self._claimed), None)
             if source:
-                self._claimed.add(source)
+                self._claimed[source] = _Claim(timeout, self._budget.cpu_clock())
             return source
 
     def record(self, reading: Reading[Any]) -> None:
+        """Record the reading of a claimed source."""
         with self._lock:
-            self._readings[reading.source] = reading
+            self._readings[reading.source] = self._without_unfair_timeout(reading)
+
+    def _without_unfair_timeout(self, reading: Reading[Any]) -> Reading[Any]:
+        """Return the reading, with ``CUT_SHORT`` in place of a timeout that says nothing about the agent."""
+        claim = self._claimed[reading.source]
+        # Only one thread of the process runs at a time, so the poll may have stood still while others computed.
+        computed = self._budget.cpu_clock() - claim.cpu_seconds
+        if max(0.0, claim.timeout - computed) >= self._budget.fair_seconds:
+            return reading
+        outcome = reading.outcome
+        if isinstance(outcome, Failure) and outcome.reason is FailureReason.TIMEOUT:
+            failure = replace(CUT_SHORT, has_partial_response=outcome.has_partial_response)
+            return structs.replace(reading, outcome=failure)
+        # A timeout on the path to the leader is an answer of health, which calls the server unhealthy.
+        if isinstance(outcome, Health) and outcome.plain != outcome.stale and reading.seconds >= claim.timeout:
+            return structs.replace(reading, outcome=replace(CUT_SHORT, has_partial_response=True))
+        return reading
 
     def snapshot_after(self, began: Instant, seconds: float) -> Snapshot:
         """Return the snapshot after a timeout of ``seconds``; a source of ``first`` without a reading has failed."""
         with self._lock:
-            timeout = Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
-            failures = {source: timeout if source in self._claimed else NOT_POLLED for source in self.first}
-            missed = {source: Reading(source, failure, began, seconds) for source, failure in failures.items()}
+            missing = [source for source in self.first if source not in self._readings]
+            missed = {source: self._missed_reading(source, began, seconds) for source in missing}
             return self._snapshot({**missed, **self._readings})
+
+    def _missed_reading(self, source: Source[Any], began: Instant, seconds: float) -> Reading[Any]:
+        if source not in self._claimed:
+            return Reading(source, NOT_POLLED, began, seconds)
+        timeout = Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
+        return self._without_unfair_timeout(Reading(source, timeout, began, seconds))
 
     def _snapshot(self, readings: Mapping[Source[Any], Reading[Any]]) -> Snapshot:
         # In the order of the sources, not of the readings: a failed poll of health counts only if no other is answered.
@@ -132,15 +183,19 @@ class _AgentPolls:
 
 def _poll_claimed(polls: _AgentPolls, wire: Wire, clock: Clock, deadline: Instant, limit: float) -> None:
     """Poll one source after the other, until no source is left to claim or no time."""
-    while deadline.since(clock()) > 0 and (source := polls.claim()):
-        polls.record(_poll(wire, clock, deadline, limit, source))
+    while True:
+        timeout = min(limit, deadline.since(clock()))
+        source = polls.claim(timeout) if timeout > 0 else None
+        if source is None:
+            return
+        polls.record(_poll(wire, clock, timeout, source))
 
 
-def _poll(wire: Wire, clock: Clock, deadline: Instant, limit: float, source: Source[Any]) -> Reading[Any]:
-    """Poll a source once before the deadline, for ``limit`` seconds at most; return a bug as a failure, too."""
+def _poll(wire: Wire, clock: Clock, timeout: float, source: Source[Any]) -> Reading[Any]:
+    """Poll a source once, for ``timeout`` seconds at most; return a bug as a failure, too."""
     began = clock()
     try:
-        return _with_path(poll(source, wire, clock, min(limit, deadline.since(began))))
+        return _with_path(poll(source, wire, clock, timeout))
     except Exception as error:  # noqa: BLE001  # A thread would print the traceback.
         failure = Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
         return Reading(source, failure, began, 0.0)
@@ -156,12 +211,12 @@ def _with_path(reading: Reading[Any]) -> Reading[Any]:
     )
 
 
-def _run_all(tasks: Iterable[Callable[[], None]], clock: Clock, deadline: Instant) -> None:
+def _run_all(tasks: Iterable[Callable[[], None]], max_threads: int, clock: Clock, deadline: Instant) -> None:
     """Run tasks on daemon threads until ``deadline``, and abandon those that run longer."""
     queue: SimpleQueue[Callable[[], None]] = SimpleQueue()
     for task in tasks:
         queue.put(task)
-    threads = _start_threads(min(queue.qsize(), MAX_THREADS), partial(_run_queued, queue))
+    threads = _start_threads(min(queue.qsize(), max_threads), partial(_run_queued, queue))
     for thread in threads:
         thread.join(max(0.0, deadline.since(clock())))
 
@@ -195,7 +250,12 @@ ANY_HOST = ""
 
 
 def poll_leaders(
-    fleet: Sequence[Snapshot], agents: Iterable[Agent], connect: Connect, clock: Clock, deadline: Instant
+    fleet: Sequence[Snapshot],
+    agents: Iterable[Agent],
+    connect: Connect,
+    clock: Clock,
+    deadline: Instant,
+    budget: Budget = UNLIMITED,
 ) -> list[Snapshot]:
     """Poll those of the ``agents`` that may be the leader of a server of the ``fleet``, and return their snapshots.
 
@@ -205,7 +265,9 @@ def poll_leaders(
     missing = {snapshot.leadership for snapshot in fleet if snapshot.leadership} - led
     candidates = _find_candidates(missing, (agent for agent in agents if agent not in polled)) if missing else set()
     seconds = min(LEADER_SECONDS, deadline.since(clock()) - REPLICATION_SECONDS)
-    return collect({agent: connect(agent) for agent in candidates}, (SELF,), clock, seconds) if seconds > 0 else []
+    if seconds <= 0:
+        return []
+    return collect({agent: connect(agent) for agent in candidates}, (SELF,), clock, seconds, budget)
 
 
 def _find_candidates(missing: Iterable[Leadership], agents: Iterable[Agent]) -> set[Agent]:
@@ -226,6 +288,7 @@ def poll_again(
     clock: Clock,
     sleep: Callable[[float], object],
     deadline: Instant,
+    budget: Budget = UNLIMITED,
 ) -> Sequence[Snapshot]:
     """Return the fleet after a second poll of each server that seems behind its leader, if there is time for it."""
     leaders = {snapshot.leadership: snapshot for snapshot in fleet if snapshot.is_leader}
@@ -239,7 +302,7 @@ def poll_again(
     if deadline.since(due) <= 0:
         return fleet
     sleep(max(0.0, due.since(clock())))
-    polled = collect({agent: connect(agent) for agent in behind}, (SELF,), clock, deadline.since(clock()))
+    polled = collect({agent: connect(agent) for agent in behind}, (SELF,), clock, deadline.since(clock()), budget)
     again = {snapshot.agent: snapshot for snapshot in polled}
     return [_update(each, again[each.agent], behind[each.agent]) if each.agent in again else each for each in fleet]
 

@@ -74,8 +74,8 @@ Exit codes:
 2  CRITICAL  a check failed
 3  UNKNOWN   the fault is not the agent's: a setting, token, certificate, name or proxy
 
-A single failed poll fails the check, so use --wait before you act on a failure. For quorum, all configured agents are
-polled, because each of them is evidence."""
+A single failed poll fails the check, so use --wait before you act on a failure. For quorum, every agent that may be a
+server is polled, because each server is evidence."""
 
 
 def command() -> click.Command:
@@ -195,26 +195,33 @@ def _check(
     sources, search = reports.required_sources(question, config.thresholds), Search(listed, seeds)
     print_once = cache(lambda warning: print_warnings([warning]))
 
-    def to_poll(agents: Iterable[Agent]) -> list[Agent]:
-        return [agent for agent in agents if question == Question.QUORUM or not names or agent.name in names]
-
     def attempt(limit: float) -> reports.Result:
         remaining = search.run(min(seconds, limit), print_once)
         if gap := search.find_gap(question, names):
             return reports.Result([gap])
         _require_agents(names, search.agents)
-        fleet = poll_agents(to_poll(search.agents), search.agents, sources, remaining, print_once)
-        return reports.check(question, fleet, names, clock.now(), config.thresholds)
+        agents = _agents_to_poll(question, names, search.agents)
+        fleet = poll_agents(agents, search.agents, sources, remaining, print_once)
+        return reports.check(question, fleet, names, clock.now(), config.thresholds, search.agents)
 
     if wait_seconds is None:
         result = attempt(seconds)
     else:
-        _check_credentials(raw, file, config, to_poll(listed))
+        _check_credentials(raw, file, config, _agents_to_poll(question, names, listed))
         result = wait(attempt, clock.now, time.sleep, wait_seconds)
     print_warnings(search.warnings)
     result = reports.downgrade_critical(result) if warn else result
     _print(reports.format_json(question, result) if as_json else format_lines(question, result.reports))
     return result.state
+
+
+def _agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agent]) -> list[Agent]:
+    """Return the agents that the question is about, and for the quorum all that may be servers."""
+    if question != Question.QUORUM:
+        return [agent for agent in agents if not names or agent.name in names]
+    if len(agents) == 1:  # The question is about this agent, even without its name.
+        return [*agents]
+    return [agent for agent in agents if agent.name in names or not agent.is_client]
 
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Iterable[Agent]) -> None:

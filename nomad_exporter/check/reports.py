@@ -11,9 +11,9 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.check.collect import NOT_POLLED
+from nomad_exporter.check.collect import NOT_POLLED, is_cut_short
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.agent import shared_names
+from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, Source, enabled_sources
@@ -37,7 +37,7 @@ from nomad_exporter.verdicts.verdict import MAX_LISTED, Thresholds, Verdict, for
 ALWAYS = Instant(float("-inf"), float("-inf"))
 """An instant before any poll."""
 
-NOT_POLLED_REMEDY = "Raise --timeout, or check fewer agents at a time, so that every poll can begin."
+NO_TIME_REMEDY = "Raise --timeout, or check fewer agents at a time, so that every poll has enough time."
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,11 +66,17 @@ def required_sources(question: str, thresholds: Thresholds) -> tuple[Source[Any]
 
 
 def check(
-    question: str, fleet: Sequence[Snapshot], names: Collection[str], now: Instant, thresholds: Thresholds
+    question: str,
+    fleet: Sequence[Snapshot],
+    names: Collection[str],
+    now: Instant,
+    thresholds: Thresholds,
+    configured: Collection[Agent] = (),
 ) -> Result:
     """Answer a question about the agents in ``names``, or about all agents of ``fleet`` if ``names`` is empty.
 
     As on the path of the verdict, the quorum of several agents is that of their clusters, unless some are named.
+    ``configured`` are all agents, including the clients that were not polled for the quorum.
     """
     # A check polls once, or twice if in doubt, so a single answer must count as a stable one, and as proof.
     stable = [structs.replace(snapshot, stable_since=ALWAYS) for snapshot in fleet]
@@ -84,8 +90,10 @@ def check(
     servers = {cluster: find_failures(agents) for cluster, agents in evidence.items()}
     shared = shared_names(snapshot.agent for snapshot in fleet)
     agents = [_check_agent(question, evaluation, servers, now, shared) for evaluation in evaluations]
-    if not is_quorum or names or len(fleet) == 1:
+    if not is_quorum or names or len(configured or fleet) == 1:
         return Result(agents)
+    if not fleet:
+        return Result(agents, _check_clusters_of_clients(configured))
     return Result(agents, _check_clusters(evaluations, now, thresholds))
 
 
@@ -98,7 +106,10 @@ def _check_agent(
     """Return the report about one agent; ``servers`` are the failures of the servers that are evidence, by cluster."""
     others = servers.get(evaluation.snapshot.agent.cluster, NO_FAILURES)
     failures = [*failures_of(evaluation.snapshot), *others.kinds]
-    verdict = _with_remedy(_name_failures(_VERDICTS[question](evaluation), others), failures)
+    verdict = _VERDICTS[question](evaluation)
+    if _depends_on_cut_poll(verdict, others):
+        verdict = _OUT_OF_TIME
+    verdict = _with_remedy(_name_failures(verdict, others), failures)
     return build_report(evaluation, question, now, verdict, is_proven=verdict.is_proven(failures), shared=shared)
 
 
@@ -147,6 +158,12 @@ def _check_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds:
     return [_check_cluster(cluster, [fleet[cluster.name, name] for name in cluster.agents]) for cluster in clusters]
 
 
+def _check_clusters_of_clients(clients: Iterable[Agent]) -> list[Report]:
+    """Return a no for each cluster of these clients, because no server is there to ask."""
+    labels = dict.fromkeys((client.cluster, client.region or UNKNOWN_REGION) for client in clients)
+    return [_check_cluster(ClusterState(name=name, region=region), []) for name, region in labels]
+
+
 def _assumed_region(agents: Sequence[Snapshot]) -> str:
     """Return the region of the agents of one cluster that do not report one; empty if no server responds."""
     answers = [answer for agent in agents if (answer := agent[MEMBERS].answer)]
@@ -173,6 +190,9 @@ def _check_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report
         if all(failure.counts_as_lost_voter for failure in failures):
             message = f"No server responds: {failed.describe()}."
             status, verdict = ClusterStatus.QUORUM_LOST, Verdict(Question.QUORUM, VerdictReason.QUORUM_LOST, message)
+    if _depends_on_cut_poll(verdict, failed):
+        status = ClusterStatus.UNKNOWN
+        verdict = _OUT_OF_TIME
     verdict = _with_remedy(_name_failures(verdict, failed), failed.kinds)
     return build_cluster_report(cluster, verdict, status, is_proven=verdict.is_proven(failed.kinds))
 
@@ -192,6 +212,17 @@ def _by_cluster(fleet: Iterable[Snapshot]) -> Mapping[str, Sequence[Snapshot]]:
     return clusters
 
 
+_OUT_OF_TIME = Verdict(Question.QUORUM, VerdictReason.UNKNOWN, "The check had too little time to poll every server.")
+
+
+def _depends_on_cut_poll(verdict: Verdict, evidence: Failures) -> bool:
+    """Return whether a verdict about the quorum might differ if the polls of all servers had had enough time."""
+    if not evidence.has_cut_server:
+        return False
+    # The server may hang, which weaker evidence would hide. It may also be the healthy leader that seems to be missing.
+    return verdict.ok or all(failure.is_own for failure in evidence.kinds)
+
+
 def _name_failures(verdict: Verdict, evidence: Failures) -> Verdict:
     """Return the verdict; if too little is known, its message names what failed of the ``evidence``."""
     is_explained = VERDICT_REASONS[verdict.reason].conclusive and verdict.reason is not VerdictReason.NO_LEADER
@@ -205,7 +236,13 @@ def _with_remedy(verdict: Verdict, failures: Sequence[Failure]) -> Verdict:
     """Return the verdict, with the remedy for the failed polls if they are why nothing is known."""
     if not failures or (verdict.is_proven(failures) and verdict.reason is not VerdictReason.UNKNOWN):
         return verdict
-    return replace(verdict, own_remedy=NOT_POLLED_REMEDY if NOT_POLLED in failures else failure_remedy(failures[0]))
+    if any(map(_is_lack_of_time, failures)):
+        return replace(verdict, own_remedy=NO_TIME_REMEDY)
+    return replace(verdict, own_remedy=failure_remedy(failures[0]))
+
+
+def _is_lack_of_time(failure: Failure) -> bool:
+    return failure == NOT_POLLED or is_cut_short(failure)
 
 
 # Output.
@@ -238,7 +275,7 @@ def format_json(question: str, result: Result) -> str:
     else:
         found = {**summarize(question, len(reports), len(reports) - len(failing), failing)}
     agents = [{"state": each.state.name, **to_dict(each)} for each in result.agents]
-    listed = {"agents": agents} if len(agents) > 1 else {}
+    listed = {"agents": agents} if len(agents) > 1 or result.clusters else {}
     return json.dumps({"verdict": question, **found, "state": result.state.name, **listed}, indent=2)
 
 
@@ -253,6 +290,8 @@ class Failures:
     """The names of the agents, by the text of the first failure of each."""
     kinds: Sequence[Failure] = ()
     """The first failure, and the first of each other kind: the state of a report depends on the kinds alone."""
+    has_cut_server: bool = False
+    """Whether a poll of an agent that is known to be a server was cut short."""
 
     def describe(self, known: str = "") -> str:
         """Return the first agents with their failures, except for failures that the text ``known`` has."""
@@ -272,10 +311,14 @@ def find_failures(agents: Iterable[Snapshot]) -> Failures:
     """Return the failures of the newest polls of these agents."""
     names: dict[str, list[str]] = defaultdict(list)
     kinds: dict[tuple[bool, ...], Failure] = {}
+    has_cut_server = False
     for agent in agents:
         failures = failures_of(agent)
+        if Role.SERVER in agent.known_roles and any(map(is_cut_short, failures)):
+            has_cut_server = True
         if failures:
             names[in_brackets(failures[0])].append(agent.agent.name)
         for failure in failures:
-            kinds.setdefault((failure.is_own, failure.is_foreign, failure == NOT_POLLED), failure)
-    return Failures({failure: format_list(failed) for failure, failed in names.items()}, [*kinds.values()])
+            kinds.setdefault((failure.is_own, failure.is_foreign, _is_lack_of_time(failure)), failure)
+    listed = {failure: format_list(failed) for failure, failed in names.items()}
+    return Failures(listed, [*kinds.values()], has_cut_server)

@@ -434,3 +434,14 @@ def test_check_does_not_import_the_server() -> None:
     loaded = set(ended.stdout.splitlines()[-1].split())
     assert {"nomad_exporter", "requests"} <= loaded
     assert not loaded & {"apscheduler", "prometheus_client", "uvicorn", "uvloop", "asyncio", "cryptography"}
+
+
+@pytest.mark.parametrize("option", ["-Sn", "-n"], ids=["soft limit", "hard limit"])
+def test_more_agents_than_open_files_are_checked(option: str, tmp_path: Path) -> None:
+    with served({f"c{number}": CLIENT for number in range(40)}) as urls:
+        program = command("check", "live", "--config.file", fleet_file(tmp_path, urls), "--timeout", "1m")
+        limited = ["/bin/sh", "-c", f'ulimit {option} 24; exec "$@"', "sh", *program]
+        ended = subprocess.run(limited, env=environment(), capture_output=True, text=True, check=False)
+
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+    assert len(lines_of_findings(ended)) == 40

@@ -277,3 +277,55 @@ def test_ignored_setting_is_reported_on_stderr(
     output = capsys.readouterr()
     assert output.err == "nomad-exporter: --nomad.address is ignored: the configuration file lists agents\n"
     assert [line.split()[1] for line in output.out.splitlines()] == ["s1", "s2", "c1", "for"]
+
+
+# The quorum of a fleet with clients.
+
+
+def fleet_with_roles(folder: Path, *names: str) -> str:
+    """Write a file with servers (s…), clients (c…) and agents without a role, and return its path."""
+    roles = {"s": {"role": "server"}, "c": {"role": "client"}}
+    agents = [{"name": name, "address": f"http://{name}.example.org:4646", **roles.get(name[0], {})} for name in names]
+    path = folder / "roles.yml"
+    path.write_text(json.dumps({"agents": agents}))
+    return str(path)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "names"),
+    [
+        pytest.param([], ["s1", "a1"], id="cluster"),
+        pytest.param(["--agent", "s1"], ["s1", "a1"], id="server"),
+        pytest.param(["--agent", "c2"], ["s1", "a1", "c2"], id="client"),
+    ],
+)
+def test_quorum_polls_no_client_unless_it_is_named(
+    polled: list[Polled], tmp_path: Path, arguments: list[str], names: list[str]
+) -> None:
+    check("quorum", "--config.file", fleet_with_roles(tmp_path, "s1", "a1", "c1", "c2"), *arguments)
+
+    assert [agent.name for agent in polled[0].agents] == names
+
+
+def test_quorum_polls_a_client_that_is_the_only_agent(polled: list[Polled], tmp_path: Path) -> None:
+    check("quorum", "--config.file", fleet_with_roles(tmp_path, "c1"))
+
+    assert [agent.name for agent in polled[0].agents] == ["c1"]
+
+
+def test_quorum_of_one_server_with_clients_is_about_the_cluster(
+    polled: list[Polled], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    check("quorum", "--json", "--config.file", fleet_with_roles(tmp_path, "s1", "c1", "c2"))
+
+    result = json.loads(capsys.readouterr().out)
+    assert [cluster["nomad_cluster"] for cluster in result["clusters"]] == ["default"]
+    assert [agent["agent"] for agent in result["agents"]] == ["s1"]
+
+
+def test_quorum_of_clients_alone_is_no_yes(
+    polled: list[Polled], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert check("quorum", "--config.file", fleet_with_roles(tmp_path, "c1", "c2")) == 2
+    assert capsys.readouterr().out.startswith("CRITICAL default/unknown quorum: unknown: No server of this cluster ")
+    assert polled[0].agents == []

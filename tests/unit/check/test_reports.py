@@ -8,7 +8,7 @@ import pytest
 
 from nomad_exporter.check.collect import NOT_POLLED
 from nomad_exporter.check.command import QUESTIONS
-from nomad_exporter.check.reports import NOT_POLLED_REMEDY, check, required_sources
+from nomad_exporter.check.reports import NO_TIME_REMEDY, check, required_sources
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
@@ -161,7 +161,7 @@ def test_agent_that_was_not_polled_is_unknown(question: str) -> None:
 
     assert report.state is CheckState.UNKNOWN
     assert "not polled" in report.verdict.message
-    assert report.verdict.remedy == NOT_POLLED_REMEDY
+    assert report.verdict.remedy == NO_TIME_REMEDY
 
 
 def test_dead_agent_is_critical_even_if_self_was_not_polled() -> None:

@@ -1,0 +1,46 @@
+"""What the polls of a check may use, and how long an agent must have had before a timeout counts against it."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from nomad_exporter.open_files import FILES_PER_AGENT, files_for_polls
+
+FAIR_SHARE = 0.5
+"""The part of the polling time that an agent must have had."""
+
+MAX_FAIR_SECONDS = 2.0
+"""The time that is enough in any check. Without this limit, no timeout would be long enough for a large fleet."""
+
+FILES_PER_THREAD = 2
+"""How many files a poll has open at the same time: a TLS handshake needs a duplicate of the socket."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Budget:
+    """The limits that all polls of one check share."""
+
+    fair_seconds: float = 0.0
+    """How long the check must have waited for an agent before a timeout counts against the agent."""
+    max_threads: int = sys.maxsize
+    """The number of concurrent polls that the limit of open files allows."""
+    can_keep_connections: bool = True
+    """Whether there are enough files to keep the connections to all agents open."""
+    cpu_clock: Callable[[], float] = time.process_time
+    """Returns the CPU time of the process, in seconds."""
+
+
+UNLIMITED = Budget()
+
+
+def plan_budget(seconds: float, agents: int, file_limit: int) -> Budget:
+    """Return the budget for polling a number of ``agents`` within ``seconds`` and a limit of open files."""
+    files = files_for_polls(file_limit)
+    return Budget(
+        fair_seconds=min(seconds * FAIR_SHARE, MAX_FAIR_SECONDS),
+        max_threads=max(1, files // FILES_PER_THREAD),
+        can_keep_connections=agents * FILES_PER_AGENT * FILES_PER_THREAD <= files,
+    )
