@@ -28,8 +28,9 @@ from nomad_exporter.config.watch import (
     FileWatch,
     reject_unsafe_reload,
 )
-from nomad_exporter.discovery.discoverer import Discoverer, log_discoveries
-from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.discoverer import NEWS_SECONDS, Discoverer, job_name
+from nomad_exporter.discovery.fleet import node_names, whole_fleet, without_duplicates
+from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -271,6 +272,9 @@ class Exporter:
             if fleet != self._applied:
                 self._store.record_activity(self._clock())
                 self._replace_agents(fleet)
+            elif self._discoveries:
+                self._store.replace(fleet.agents)  # The servers may report something new about the same agents.
+            self._store.name_nodes(node_names(self._discoveries))
             self._schedule.replace(self._jobs())
             self.site = self._site(fleet)
 
@@ -303,7 +307,15 @@ class Exporter:
             on_changes=self._change_log.log_changes,
             # One answer leaves open whether a server stores nothing or its leader is busy.
             on_behind=lambda agent: self._schedule.hasten(_job_name(agent, SELF), REPLICATION_SECONDS),
+            # Only self shows who has returned, and its own polls may have been put off.
+            on_return=lambda agent: self._schedule.hasten(_job_name(agent, SELF), 0.0, ends_backoff=True),
+            on_membership_change=self._hasten_discovery,
         )
+
+    def _hasten_discovery(self, agent: Agent) -> None:
+        for discovery in self._discoveries:
+            if discovery.cluster == agent.cluster:
+                self._schedule.hasten(job_name(discovery), NEWS_SECONDS)
 
     def _jobs(self) -> list[PollJob]:
         interval, timeout = self._applied.settings.discover_interval, self._applied.poll.timeout
@@ -319,7 +331,7 @@ class Exporter:
         ]
 
     def _job(self, agent: Agent, source: Source[Any], group: PollGroup, interval: float) -> PollJob:
-        # An agent at another address is another agent, whose job is new.
+        # An agent with another address or ID is another agent, whose job is new.
         return PollJob(
             name=_job_name(agent, source, group),
             interval=interval,
@@ -355,7 +367,8 @@ class Exporter:
 
 
 def _job_name(agent: Agent, source: Source[Any], group: PollGroup = PollGroup.ALL) -> str:
-    return f"{agent.cluster}/{agent.name} {agent.address} {source.name}{group.value}"
+    place = f"{agent.address} {agent.id}" if agent.id else agent.address
+    return f"{agent.cluster}/{agent.name} {place} {source.name}{group.value}"
 
 
 def _intervals(source: Source[Any], poll: PollConfig) -> Mapping[PollGroup, float]:

@@ -294,6 +294,8 @@ def poll_again(
     leaders = {snapshot.leadership: snapshot for snapshot in fleet if snapshot.is_leader}
     pairs = [(server, leaders[server.leadership]) for server in fleet if server.leadership in leaders]
     behind = {server.agent: leader for server, leader in pairs if server.replication.seems_behind(leader.replication)}
+    # A leader that commits nothing leaves no follower behind.
+    behind |= {leader.agent: leader for leader in leaders.values() if leader.replication.needs_second_look}
     answers = [answered for leader in behind.values() if (answered := leader[SELF].answered)]
     if not answers:
         return fleet

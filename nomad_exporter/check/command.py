@@ -192,12 +192,13 @@ def _check(
     from nomad_exporter.verdicts.output import format_lines
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
-    sources, search = reports.required_sources(question, config.thresholds), Search(listed, seeds)
+    sources = reports.required_sources(question, config.thresholds)
+    search = Search(listed, seeds, question, names)
     print_once = cache(lambda warning: print_warnings([warning]))
 
     def attempt(limit: float) -> reports.Result:
         remaining = search.run(min(seconds, limit), print_once)
-        if gap := search.find_gap(question, names):
+        if gap := search.find_gap():
             return reports.Result([gap])
         _require_agents(names, search.agents)
         agents = _agents_to_poll(question, names, search.agents)

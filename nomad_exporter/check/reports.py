@@ -79,14 +79,15 @@ def check(
     ``configured`` are all agents, including the clients that were not polled for the quorum.
     """
     # A check polls once, or twice if in doubt, so a single answer must count as a stable one, and as proof.
-    stable = [structs.replace(snapshot, stable_since=ALWAYS) for snapshot in fleet]
+    # All its polls are of one moment, so no good news is older than the trouble of a server.
+    stable = [structs.replace(snapshot, stable_since=ALWAYS, unhealthy_since=ALWAYS) for snapshot in fleet]
     thresholds = replace(thresholds, lagging_answers=1)
     chosen_names = frozenset(names)
     chosen = [snapshot for snapshot in stable if not names or snapshot.agent.name in chosen_names]
     questions = [Question(question)] if question in set(Question) else []
     evaluations = evaluate(stable, chosen, now, thresholds, questions)
     is_quorum = question == Question.QUORUM  # Only the quorum depends on other agents.
-    evidence = _by_cluster(filter(_may_be_server, stable)) if is_quorum else {}
+    evidence = _by_cluster(each for each in stable if each.may_be_server) if is_quorum else {}
     servers = {cluster: find_failures(agents) for cluster, agents in evidence.items()}
     shared = shared_names(snapshot.agent for snapshot in fleet)
     agents = [_check_agent(question, evaluation, servers, now, shared) for evaluation in evaluations]
@@ -176,7 +177,7 @@ def _assumed_region(agents: Sequence[Snapshot]) -> str:
 def _assume_labels(snapshot: Snapshot, regions: Mapping[str, str]) -> Snapshot:
     """Return the snapshot with a configured role and region, which a running exporter would have learned before."""
     agent = snapshot.agent
-    roles = frozenset({Role.SERVER if _may_be_server(snapshot) else Role.CLIENT})
+    roles = frozenset({Role.SERVER if snapshot.may_be_server else Role.CLIENT})
     region = snapshot.known_region or regions[agent.cluster]
     return structs.replace(snapshot, agent=replace(agent, roles=roles, region=region))
 
@@ -185,7 +186,7 @@ def _check_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report
     failed, failures = find_failures(servers), [failure for server in servers if (failure := server[HEALTH].failure)]
     status, verdict = cluster.status, cluster_verdict(cluster)
     # A check polls once, so it knows no Raft configuration of servers that do not respond.
-    if not cluster.quorums and 0 < len(failures) == len(servers):
+    if not (cluster.quorums or cluster.is_out_of_reach) and 0 < len(failures) == len(servers):
         status, verdict = ClusterStatus.UNKNOWN, Verdict(Question.QUORUM, VerdictReason.UNKNOWN, NO_CONFIGURATION)
         if all(failure.counts_as_lost_voter for failure in failures):
             message = f"No server responds: {failed.describe()}."
@@ -198,11 +199,6 @@ def _check_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report
 
 
 # Evidence.
-
-
-def _may_be_server(snapshot: Snapshot) -> bool:
-    """Return whether the agent is neither configured as a client nor reports that it is only a client."""
-    return snapshot.roles != {Role.CLIENT} and not snapshot.agent.is_client
 
 
 def _by_cluster(fleet: Iterable[Snapshot]) -> Mapping[str, Sequence[Snapshot]]:

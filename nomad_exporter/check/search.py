@@ -2,65 +2,141 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from dataclasses import replace
 
 from nomad_exporter.clock import now
-from nomad_exporter.discovery.cluster import by_cluster, with_seeds
-from nomad_exporter.discovery.fleet import describe, find_gap, whole_fleet, without_duplicates
+from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.gaps import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials, describe, find_gap
 from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.round import Round
+from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.sources.nodes import DOWN
 from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, build_gap_report
-from nomad_exporter.verdicts.verdict import Verdict, list_known
+from nomad_exporter.verdicts.verdict import Verdict, format_list, list_known
 
 DISCOVERY_SHARE = 0.5
 """The part of an attempt that discovery may take; the polls have the rest."""
 
+_PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
+"""A name that needs no escaping in a filter."""
+
+_START_THE_CLIENT = "Check the client's machine and process (systemctl status nomad), then start the client."
+
 
 class Search:
-    """The ``agents`` of a check, after the newest ``run``."""
+    """The ``agents`` that a ``question`` about the agents with these ``names`` needs, after the newest ``run``."""
 
-    def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed]) -> None:
-        self._listed = self.agents = listed
-        self._discoveries = [with_seeds(None, own) for own in by_cluster(seeds).values()]
+    def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
+        self.agents = listed
+        self._listed = listed
+        self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
+        self._names = names
+        self._seeds = tuple(seeds)
+        self._discoveries: Sequence[Discovery] = [with_seeds(None, own) for own in by_cluster(self._seeds).values()]
+        self._distinct = self._discoveries
 
     def run(self, seconds: float, warn: Warn) -> float:
         """Discover all clusters at the same time, and return how many of ``seconds`` are left."""
-        if not self._discoveries:
+        if not self._seeds:
             return seconds
-        began, credentials, network = now(), SharedCredentials(warn=warn), Network()
-        means = Round(
+        began = now()
+        credentials = SharedCredentials(warn=warn)
+        network = Network()
+        context = RoundContext(
             connect=lambda agent: closing(Transport(agent, credentials, network)),
             clock=now,
             timeout=seconds,
             deadline=began + seconds * DISCOVERY_SHARE,
         )
-        with ThreadPoolExecutor(len(self._discoveries)) as threads:
-            found = [*threads.map(lambda each: refresh(each, means), self._discoveries)]
-        self._discoveries = [without_duplicates(each, self._listed, ()) for each in found]
-        self.agents = whole_fleet(self._listed, self._discoveries)
+        if self._question is Question.QUORUM:
+            self._discover_for_quorum(context)
+        else:
+            self._discover(self._seeds, context)
         return round(seconds - min(now().since(began), seconds * DISCOVERY_SHARE), 2)
 
-    def find_gap(self, question: str, names: Collection[str]) -> Report | None:
+    def _discover_for_quorum(self, context: RoundContext) -> None:
+        """Discover the servers, and no more clients than it takes to find the named agents."""
+        self._discover([replace(seed, servers_only=True) for seed in self._seeds], context)
+        unknown = self._unknown_names()
+        # Without a name, the answer is about the only agent, or else about the cluster.
+        may_be_only_agent = not self._names and len(self.agents) == 1
+        if self._has_failed() or not (unknown or may_be_only_agent):
+            return
+        if len(unknown) == 1 and _PLAIN_NAME.fullmatch(unknown[0]):
+            self._discover([replace(seed, only_node_name=unknown[0]) for seed in self._seeds], context)
+        # The name may include a region or a part of an ID. An unknown name is answered with the known ones.
+        if (may_be_only_agent or self._unknown_names()) and not self._has_failed():
+            self._discover(self._seeds, context)
+
+    def _discover(self, seeds: Iterable[Seed], context: RoundContext) -> None:
+        seeds_by_cluster = by_cluster(seeds)
+
+        def refresh_cluster(before: Discovery) -> Discovery:
+            own_seeds = seeds_by_cluster[before.cluster]
+            discovery = before if before.seeds == own_seeds else with_seeds(before, own_seeds)
+            listed = [agent for agent in self._listed if agent.cluster == before.cluster]
+            return refresh(discovery, replace(context, listed=listed))
+
+        with ThreadPoolExecutor(len(self._discoveries)) as threads:
+            self._discoveries = list(threads.map(refresh_cluster, self._discoveries))
+        self._distinct = [without_duplicates(discovery, self._listed, ()) for discovery in self._discoveries]
+        self.agents = whole_fleet(self._listed, self._distinct)
+
+    def _unknown_names(self) -> list[str]:
+        return sorted(set(self._names) - {agent.name for agent in self.agents})
+
+    def _has_failed(self) -> bool:
+        return any(discovery.failure for discovery in self._discoveries)
+
+    def find_gap(self) -> Report | None:
         """Return the report if the question is about agents that were not discovered."""
-        known = dict.fromkeys(agent.name for agent in self.agents)
-        asked = Question.QUORUM if question == Question.QUORUM else Question.READY
-        unknown = [name for name in names if name not in known]
+        unknown = self._unknown_names()
+        gap = None
         # As on the paths: for the quorum, a known name may also be that of a server in a cluster that is missing.
-        gap = find_gap(asked, self._discoveries, names) if unknown or not names or asked is Question.QUORUM else None
+        if unknown or not self._names or self._question is Question.QUORUM:
+            gap = find_gap(self._question, self._distinct, self._names)
         if unknown and not gap:
-            message = f"No agent is called {min(unknown)} (known: {list_known(known)})."
-            gap = Verdict(asked, VerdictReason.NOT_DISCOVERED, message, "Check --agent, or wait for the agent to join.")
+            gap = self._explain_unknown(unknown[0])
         return build_gap_report(gap) if gap else None
+
+    def _explain_unknown(self, name: str) -> Verdict:
+        """Return why no agent has this name, the likeliest cause first."""
+        if any(_lists_as_down(discovery, name) for discovery in self._distinct):
+            message = f"The servers list the client {name} as down, so it was not polled."
+            return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, _START_THE_CLIENT)
+        if gap := find_gap(Question.READY, self._distinct, [name]):
+            return replace(gap, question=self._question)
+        message = f"No agent is called {name} (known: {list_known(dict.fromkeys(each.name for each in self.agents))})."
+        remedy = "Check --agent, or wait for the agent to join."
+        return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
     @property
     def warnings(self) -> list[str]:
-        """What is missing although discovery has succeeded."""
-        return [line for each in self._discoveries if not each.failure for line in describe(each)]
+        """What is wrong with discovery although the question could be answered."""
+        has_gap = self.find_gap() is not None
+        lines = [line for each in self._distinct if not (each.failure and has_gap) for line in describe(each)]
+        exposed = [name for discovery in self._distinct for name in agents_with_exposed_credentials(discovery)]
+        if exposed:
+            lines.append(
+                f"The token or password is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}"
+            )
+        return lines
+
+
+def _lists_as_down(discovery: Discovery, name: str) -> bool:
+    """Return whether the servers list a node with this agent name as down."""
+    return any(
+        node.status == DOWN and discovery.agent_name(node.name, region_name) == name
+        for region_name, region in discovery.regions.items()
+        for node in region.inventory.clients.nodes
+    )

@@ -1,101 +1,160 @@
-"""The fleet: the listed and the discovered agents together, and what keeps it from being the whole cluster."""
+"""The fleet: the listed and the discovered agents together, each agent once and under a name of its own."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
-from nomad_exporter.discovery.cluster import Discovery, Region
-from nomad_exporter.discovery.roster import Found
-from nomad_exporter.discovery.trust import REFUSALS, Refusal
-from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import failure_remedy
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.discovery.roster import DiscoveredAgent
+from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.nomad.agent import Agent, AgentKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources.nodes import NodeNames, possible_names
 from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, format_list, in_brackets
 
 
 def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: Iterable[Snapshot]) -> Discovery:
-    """Return the discovery without the agents that are ``listed`` by hand, and without the nodes of servers.
+    """Return the discovery without the agents that are ``listed``, and without the nodes of servers.
 
-    An agent is recognised by its name, by its address, or by the IDs that it reported when it was ``polled``.
+    An agent is recognised by the IDs that it reported when it was ``polled``, by its address, or by its name.
     """
-    own = [agent for agent in listed if agent.cluster == discovery.cluster]
-    names, addresses = {agent.name for agent in own}, {agent.address for agent in own}
-    answers = [
-        (each.agent, answer)
-        for each in polled
-        if each.agent.cluster == discovery.cluster and (answer := each[SELF].answer)
-        if each.agent.name in names or each.agent.member == answer.name
-    ]
-    ids = {answer.node_id for _, answer in answers} | {answer.name for agent, answer in answers if agent.name in names}
-    answered = {answer.name for _, answer in answers}
+    own_polled = [snapshot for snapshot in polled if snapshot.agent.cluster == discovery.cluster]
+    own_listed = ListedAgents((agent for agent in listed if agent.cluster == discovery.cluster), own_polled)
+    # The node ID of each server that has answered, by its gossip name; empty if it is no client.
+    server_nodes = {answer.name: answer.node_id for snapshot in own_polled if (answer := snapshot.server_answer)}
+    regions = {}
+    listed_servers: dict[str, DiscoveredAgent] = {}
+    for name, region in discovery.regions.items():
+        admitted = _servers_to_poll(discovery, name, own_listed) | _clients_to_poll(
+            discovery, name, own_listed, server_nodes
+        )
+        names = _node_names(discovery, name, own_listed, server_nodes, admitted)
+        regions[name] = replace(region, admitted=admitted, node_names=names)
+        listed_servers |= _listed_servers(discovery, name, own_listed)
+    return replace(discovery, regions=regions, listed_servers=listed_servers)
 
-    def others(region: Region) -> Iterator[tuple[Found, Agent | Refusal]]:
-        unknown = {each.name: each.address.host for each in region.servers if each.address and each.id not in answered}
-        for found, outcome in region.admitted.items():
-            agent = outcome if isinstance(outcome, Agent) else None
-            # A node with the name of a server and another host is probably this server, whose first answer will tell.
-            may_be_server = agent and unknown.get(found.own_name) not in (None, agent.address.host)
-            if not (may_be_server or (agent or found).name in names or found.id in ids or found.address in addresses):
-                yield found, outcome
 
-    regions = {name: replace(region, admitted=dict(others(region))) for name, region in discovery.regions.items()}
-    return replace(discovery, regions=regions)
+Admitted = dict[DiscoveredAgent, Agent | Refusal]
+
+
+def _servers_to_poll(discovery: Discovery, region: str, listed: ListedAgents) -> Admitted:
+    """Return the servers for which no listed agent stands."""
+    admitted: Admitted = {}
+    for server in discovery.regions[region].servers:
+        name = discovery.agent_name(server.name, region)
+        if listed.find(server.registration, name, server.address):
+            continue
+        outcome = discovery.regions[region].admitted[server]
+        if listed.has_name(name) and isinstance(outcome, Agent):
+            # A listed client has the server's name. The quorum still needs the server.
+            _, name_with_id, _ = possible_names(server.name, server.registration.id)
+            outcome = replace(outcome, name=discovery.agent_name(name_with_id, region))
+        admitted[server] = outcome
+    return admitted
+
+
+def _listed_servers(discovery: Discovery, region: str, listed: ListedAgents) -> dict[str, DiscoveredAgent]:
+    """Return the server that each listed agent stands for, or else whose name it has."""
+    namesakes = {}
+    represented = {}
+    for server in discovery.regions[region].servers:
+        name = discovery.agent_name(server.name, region)
+        if agent := listed.find(server.registration, name, server.address):
+            represented[agent.name] = server
+        if listed.has_name(name):
+            namesakes[name] = server
+    return namesakes | represented
+
+
+def _clients_to_poll(
+    discovery: Discovery, region: str, listed: ListedAgents, server_nodes: Mapping[str, str]
+) -> Admitted:
+    """Return the clients that are neither listed nor the node of a server."""
+    node_ids = set(server_nodes.values())
+    unanswered_hosts = {
+        server.name: server.address.host
+        for server in discovery.regions[region].servers
+        if server.address and server.registration.name not in server_nodes
+    }
+    admitted: Admitted = {}
+    for client, outcome in discovery.regions[region].admitted.items():
+        if client.role is Role.SERVER or client.registration.id in node_ids:
+            continue
+        if listed.find(client.registration, discovery.agent_name(client.name, region), client.address):
+            continue
+        # A node with the name of a server and another host is probably that server, whose first answer will tell.
+        if isinstance(outcome, Agent) and unanswered_hosts.get(client.own_name) not in (None, outcome.address.host):
+            continue
+        admitted[client] = outcome
+    return admitted
+
+
+def _node_names(
+    discovery: Discovery, name: str, listed: ListedAgents, server_nodes: Mapping[str, str], admitted: Admitted
+) -> NodeNames:
+    """Return the names of the nodes of a region, so that a discovered client has one name in all metrics."""
+    region = discovery.regions[name]
+    server_names = frozenset(discovery.agent_name(server.name, name) for server in region.servers)
+    by_id = {}
+    for node_id, server in _nodes_of_servers(discovery, name, server_nodes).items():
+        by_id[node_id] = discovery.agent_name(server.name, name)
+    for client in region.roster.values():
+        if client.role is Role.SERVER or client.registration.id in by_id:
+            continue
+        label = discovery.agent_name(client.name, name)
+        is_listed = client not in admitted and listed.find(client.registration, label, client.address)
+        by_id[client.registration.id] = client.name if is_listed else label
+    return NodeNames(by_id, server_names, suffix=discovery.agent_name("", name))
+
+
+def _nodes_of_servers(discovery: Discovery, name: str, server_nodes: Mapping[str, str]) -> dict[str, DiscoveredAgent]:
+    """Return the servers that are also clients, by their node IDs."""
+    region = discovery.regions[name]
+    if not region.servers:
+        return {}
+    seed = discovery.seeds_of(name)[0]
+    by_node_id = {}
+    unanswered = {}
+    for server in region.servers:
+        if server.registration.name not in server_nodes:
+            unanswered[server.own_name] = server
+        elif node_id := server_nodes[server.registration.name]:
+            by_node_id[node_id] = server
+    for node in region.inventory.clients.nodes:
+        namesake = unanswered.get(node.name)
+        if namesake and namesake.address == region.inventory.clients.address(node, seed):
+            by_node_id[node.id] = unanswered.pop(node.name)
+    return by_node_id
 
 
 def whole_fleet(listed: Iterable[Agent], discoveries: Collection[Discovery]) -> tuple[Agent, ...]:
-    """Return the listed agents, then the discovered ones."""
-    found = {agent.key: agent for discovery in discoveries for agent in discovery.agents}
-    # Of a seed that is monitored, too, discovery has found the name in the certificate.
-    seeds = {
-        seed.agent: origin.seed.agent
+    """Return the listed agents with what discovery has learned about them, then the discovered agents."""
+    discovered = {agent.key: agent for discovery in discoveries for agent in discovery.agents}
+    seeds: dict[Agent, Agent] = {}
+    servers: dict[AgentKey, DiscoveredAgent] = {}
+    for discovery in discoveries:
+        for seed in discovery.seeds:
+            if info := discovery.seed_infos.get(seed.agent.address):
+                seeds[seed.agent] = info.seed.agent
+        servers |= {(discovery.cluster, name): server for name, server in discovery.listed_servers.items()}
+    completed = (_completed(agent, seeds.get(agent), servers.get(agent.key)) for agent in listed)
+    return *completed, *discovered.values()
+
+
+def _completed(agent: Agent, seed: Agent | None, server: DiscoveredAgent | None) -> Agent:
+    """Return a listed agent with what discovery knows of it as a ``seed`` and as a ``server``."""
+    if seed:
+        # A seed that is also monitored uses the TLS server name that discovery found.
+        agent = replace(agent, tls=seed.tls)
+    return replace(agent, registration=server.registration) if server else agent
+
+
+def node_names(discoveries: Iterable[Discovery]) -> Mapping[tuple[str, str], NodeNames]:
+    """Return the names of the nodes by cluster and region."""
+    return {
+        (discovery.cluster, name): region.node_names
         for discovery in discoveries
-        for seed in discovery.seeds
-        if (origin := discovery.origins.get(seed.agent.address))
+        for name, region in discovery.regions.items()
     }
-    return *(replace(agent, tls=seeds[agent].tls) if agent in seeds else agent for agent in listed), *found.values()
-
-
-def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
-    """Return why a question cannot be answered for these clusters, or for their agents with these ``names``."""
-    return next((gap for discovery in discoveries for gap in _gaps(question, discovery, names)), None)
-
-
-def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> Iterator[Verdict]:
-    def gap(message: str, remedy: str = "") -> Verdict:
-        return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
-
-    for region in discovery.regions.values():
-        failure = region.inventory.failure
-        # The quorum needs only the servers.
-        if not region.inventory.servers or not (region.succeeded or question is Question.QUORUM):
-            message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
-            yield gap(message, failure_remedy(failure) if failure else "")
-        elif not names and region.is_refused:
-            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
-    for found, refusal in discovery.refused if names else ():
-        if found.name in names:
-            yield gap(f"The agent {found.name} of {discovery.cluster} is refused.", REFUSALS[refusal])
-
-
-def describe(discovery: Discovery) -> Iterator[str]:
-    """Yield what people must know of a discovery: that it fails, and whom it refuses."""
-    if failure := discovery.failure:
-        yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
-    else:
-        # It may be the only one of another region.
-        for address, failed in discovery.failed_seeds.items():
-            if address not in discovery.origins:
-                yield f"A seed of {discovery.cluster} has never answered{in_brackets(failed)}."
-    yield from _describe_refusals(discovery)
-
-
-def _describe_refusals(discovery: Discovery) -> Iterator[str]:
-    """Yield a line for each reason of a refusal, with the first agents."""
-    refused = discovery.refused
-    for refusal, text in REFUSALS.items():
-        found = [each for each, reason in refused if reason is refusal]
-        if names := [f"{each.name} at {each.address}" if each.address else each.name for each in found]:
-            yield f"Refused in {discovery.cluster} ({refusal}): {format_list(names)}. {text}"

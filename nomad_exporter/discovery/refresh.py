@@ -2,109 +2,136 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
 from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions
-from nomad_exporter.discovery.inventory import Inventory, read_inventory
-from nomad_exporter.discovery.origin import MAX_SERVERS, Origin, find_origin, marks
+from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
+from nomad_exporter.discovery.inventory import Clients, Inventory, read_clients
+from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.discovery.presence import find_presence
 from nomad_exporter.discovery.roster import next_roster
-from nomad_exporter.discovery.round import Round, Unanswered
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.discovery.round import RoundContext, Unanswered
+from nomad_exporter.discovery.seeds import SeedInfo, server_identifiers
+from nomad_exporter.discovery.servers import ServerSearch
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import NODES, SELF
+from nomad_exporter.nomad.models import Member
+from nomad_exporter.nomad.sources import MEMBERS, NODES
 from nomad_exporter.nomad.sources.nodes import Nodes
-from nomad_exporter.verdicts.view import is_unresponsive
 
-_SEVERAL_CLUSTERS = Failure(
-    FailureReason.DECODE,
-    "the addresses belong to different Nomad clusters",
-    remedy="Set another cluster for each of them.",
-)
+_NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 
 
-def refresh(before: Discovery, means: Round) -> Discovery:
+def refresh(before: Discovery, context: RoundContext) -> Discovery:
     """Return the discovery after one more round. Whatever fails, nothing that was found is lost."""
-    origins: dict[Address, Origin] = {}
-    failures: dict[Address, Failure] = {}
-    for seed in before.seeds:
-        address = seed.agent.address
-        known = before.origins.get(address)
-        try:
-            origins[address] = find_origin(seed, known, means.half())
-        except Unanswered as error:
-            failures[address] = _at(address, error.failure)
-            origins |= {address: known} if known else {}
+    seeds = ask_seeds(before, context)
     regions = {}
-    for name in region_names(before.seeds, origins.values()):
-        own = [origin for origin in origins.values() if origin.region == name]
+    for name in region_names(before.seeds, seeds.infos.values()):
         region = before.regions.get(name, Region())
+        if name in seeds.rebuilt:
+            # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
+            region = replace(region, inventory=replace(region.inventory, clients=Clients()))
         try:
-            regions[name] = _next_region(region, _best_inventory(region, own, failures, means), own[0], means)
+            regions[name] = _next_region(before, name, region, seeds, context)
         except Unanswered as error:
-            regions[name] = replace(region, inventory=replace(region.inventory, failure=error.failure))
-    return with_admissions(Discovery(before.seeds, origins, regions, failures), before)
+            failure = seeds.conflicts.get(name, error.failure)
+            regions[name] = replace(region, inventory=replace(region.inventory, failure=failure))
+    rebuilds = before.rebuilds + len(seeds.rebuilt)
+    return with_admissions(Discovery(before.seeds, seeds.infos, regions, seeds.failures, rebuilds), before)
 
 
-def _at(address: Address, failure: Failure) -> Failure:
-    return replace(failure, detail=f"{address}: {failure.detail}")
+def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswers, context: RoundContext) -> Region:
+    """Return a region with a new inventory. Raises Unanswered if no agent tells at least its servers."""
+    infos = [info for info in seeds.infos.values() if info.region == name]
+    if not infos:
+        raise Unanswered(_failure_of_own_seed(before, name, seeds))
+    if name in seeds.conflicts and not region.server_ids:
+        raise Unanswered(seeds.conflicts[name])  # Nothing shows which of the clusters is meant.
+    answering = [info for info in infos if info.address not in seeds.failures]
+    own_ids = region.server_ids.union(*(info.server_ids for info in answering))
+    listed = ListedAgents(context.listed, context.polled)
+    seed_addresses = {info.address for info in infos}
+    servers = [agent for _, agent in known_servers(before, name, context) if agent.address not in seed_addresses]
+    candidates = [*(info.seed.agent for info in answering), *servers]
+    try:
+        gossip, inventory = _best_inventory(candidates, infos[0], region, own_ids, context)
+    except Unanswered:
+        # The user has configured the seeds, so the failure of a seed says more than that of another server.
+        if not answering:
+            raise Unanswered(seeds.failures[infos[0].address]) from None
+        raise
+    presence = find_presence(context.polled)
+    search = ServerSearch(
+        seeds=infos,
+        answers=[info.answer for info in answering],
+        known=region.inventory.servers,
+        own_ids=own_ids | server_identifiers(gossip),
+        listed=listed,
+        presence=presence,
+        context=context,
+    )
+    inventory = replace(inventory, servers=search.run(gossip), failure=seeds.conflicts.get(name, inventory.failure))
+    now = context.clock()
+    roster = next_roster(region.roster, inventory, infos[0], presence, now.wall)
+    return Region(inventory, roster, region.succeeded if inventory.failure else now)
+
+
+def _failure_of_own_seed(discovery: Discovery, region: str, seeds: SeedAnswers) -> Failure:
+    """Return the failure of the first seed that is configured for a region, or else that of the first seed."""
+    own = [seed for seed in discovery.seeds if seed.agent.region == region] or discovery.seeds
+    return seeds.failures[own[0].agent.address]
 
 
 def _best_inventory(
-    before: Region, origins: Sequence[Origin], failed: Mapping[Address, Failure], means: Round
-) -> Inventory:
-    """Return the first current inventory of a seed or of a known server, else the first one. Raises Unanswered."""
-    peers = [origin.peers for origin in origins if origin.peers and origin.seed.agent.address not in failed]
-    if any(peers[0].isdisjoint(other) for other in peers):
-        raise Unanswered(_SEVERAL_CLUSTERS)
-    best, failures, candidates = None, [], _candidates(before, origins)
+    candidates: Sequence[Agent], seed: SeedInfo, before: Region, own_ids: frozenset[str], context: RoundContext
+) -> tuple[Sequence[Member], Inventory]:
+    """Ask the candidates in turn, and return the gossip and the clients of the first one whose answer is current.
+
+    If no answer is current, return the first answer. Raises Unanswered if there is no answer.
+    """
+    best: tuple[Sequence[Member], Inventory] | None = None
+    failures = []
+    polled_nodes = _polled_nodes(own_ids, context)
     for agent in candidates:
-        if agent.address in failed:
-            failures.append(failed[agent.address])
-            continue
-        ask = means.ask if agent is candidates[-1] else means.half().ask
+        own_context = context if agent is candidates[-1] else context.with_half_the_time()
+        cached = best[1].clients if best else before.inventory.clients
         try:
-            with means.connect(agent) as wire:
-                clients = (best or before.inventory).clients
-                read = read_inventory(partial(ask, wire), origins[0], clients, _polled_nodes(before, means))
+            with context.connect(agent) as wire:
+                ask = partial(own_context.ask, wire)
+                gossip = [member for member in ask(MEMBERS).members if member.region == seed.region]
+                _require_own_cluster(gossip, own_ids)
+                inventory = read_clients(ask, seed, gossip, cached, polled_nodes)
         except Unanswered as error:
-            failures.append(_at(agent.address, error.failure))
+            failures.append(error.failure.at(agent.address))
             continue
-        # Only the first seed can say that the cluster is a new one: another cluster must not answer for a dead one.
-        ours = marks(before.inventory.servers) | origins[0].peers
-        if agent is not candidates[0] and ours and ours.isdisjoint(marks(read.servers)):
-            failures.append(_SEVERAL_CLUSTERS)
-        elif read.is_current:
-            return read
-        else:
-            best = best or read
+        # Every other server would send the same list, which is too long.
+        is_too_large = inventory.failure is not None and inventory.failure.reason is FailureReason.TOO_LARGE
+        if inventory.is_current or is_too_large:
+            return gossip, inventory
+        best = best or (gossip, inventory)
     if best is None:
-        raise Unanswered(failures[0] if failures else next(iter(failed.values())))
+        raise Unanswered(failures[0] if failures else _NO_SERVERS)
     return best
 
 
-def _candidates(region: Region, origins: Sequence[Origin]) -> list[Agent]:
-    """Return whom to ask: the seeds, then the servers that were admitted before, the living ones first."""
-    seeds = {origin.seed.agent.address: origin.seed.agent for origin in origins}
-    found = sorted(region.servers, key=lambda each: not each.is_alive)
-    servers = [
-        agent for each in found if isinstance(agent := region.admitted.get(each), Agent) and agent.address not in seeds
-    ]
-    return [*seeds.values(), *servers[:MAX_SERVERS]]
+def _require_own_cluster(gossip: Sequence[Member], own_ids: frozenset[str]) -> None:
+    """Raise Unanswered unless the gossip is that of the region. The address of a dead server may have been reused."""
+    if not gossip:
+        raise Unanswered(_NO_SERVERS)
+    if own_ids and own_ids.isdisjoint(server_identifiers(gossip)):
+        raise Unanswered(OTHER_CLUSTER)
 
 
-def _next_region(before: Region, inventory: Inventory, origin: Origin, means: Round) -> Region:
-    now, silent = means.clock(), {each.agent.address for each in means.polled if is_unresponsive(each)}
-    roster = next_roster(before.roster, inventory, origin, silent, now.wall)
-    return Region(inventory, roster, before.succeeded if inventory.failure else now)
-
-
-def _polled_nodes(region: Region, means: Round) -> Nodes | None:
-    """Return the list of nodes for which a server of the region was polled anyway, if it is recent."""
-    ids = {server.id for server in region.inventory.servers}
-    for snapshot in means.polled:
-        answer, nodes = snapshot[SELF].answer, snapshot[NODES]
-        if answer and answer.member and answer.member.id in ids and nodes.age(means.clock()) <= means.max_age:
-            return nodes.answer
+def _polled_nodes(own_ids: frozenset[str], context: RoundContext) -> Nodes | None:
+    """Return the list of nodes for which a server of the region was polled anyway, if that list is recent."""
+    now = context.clock()
+    for snapshot in context.polled:
+        answer = snapshot.server_answer
+        if answer is None or answer.member is None or answer.member.id not in own_ids:
+            continue
+        is_same_process = not (snapshot.other_agent or snapshot.history.may_have_restarted)
+        if is_same_process and snapshot[NODES].age(now) <= context.max_age:
+            return snapshot[NODES].answer
     return None

@@ -1,4 +1,4 @@
-"""How discovery asks an agent: within the deadline of a round, and with an exception instead of a failure."""
+"""The context of one round of discovery: how it asks agents, until when, and what the polls already know."""
 
 from __future__ import annotations
 
@@ -10,12 +10,16 @@ from typing import Any
 from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import Reply, Source
+from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.sources import SELF, Reply, Source
 from nomad_exporter.polling.poller import Wire
 from nomad_exporter.polling.snapshot import Snapshot
 
 Ask = Callable[[Source[Any]], Any]
 """Polls a source of one agent, and returns the answer. Raises Unanswered."""
+
+MAX_SERVERS = 7
+"""How many servers of a region a round asks in turn."""
 
 
 class Unanswered(Exception):
@@ -29,21 +33,23 @@ _NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to discover all age
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Round:
-    """The means of one round. Durations are in seconds."""
+class RoundContext:
+    """What one round of discovery works with. Durations are in seconds."""
 
     connect: Callable[[Agent], AbstractContextManager[Wire]]
     clock: Clock
     timeout: float
-    """That of one request."""
+    """The timeout of one request."""
     deadline: Instant
+    listed: Sequence[Agent] = ()
+    """The agents of the cluster that the configuration lists."""
     polled: Sequence[Snapshot] = ()
-    """The monitored servers of the cluster."""
+    """The monitored agents of the cluster."""
     max_age: float = 0.0
-    """How old their list of nodes may be to be used."""
+    """How old a polled list of nodes may be for the round to use it."""
 
-    def half(self) -> Round:
-        """Return the round with half of its remaining time, so that an agent that hangs leaves time for others."""
+    def with_half_the_time(self) -> RoundContext:
+        """Return the context with half of its remaining time, so that an agent that hangs leaves time for others."""
         now = self.clock()
         return replace(self, deadline=now + self.deadline.since(now) / 2)
 
@@ -51,9 +57,20 @@ class Round:
         """Return the answer of an agent. Raises Unanswered."""
 
         def send(path: str, seconds: float, body_limit: int) -> Reply | Failure:
-            return wire.get(path, min(seconds, self.timeout), body_limit) if seconds > 0 else _NO_TIME_LEFT
+            if seconds <= 0:
+                return _NO_TIME_LEFT
+            return wire.get(path, min(seconds, self.timeout), body_limit)
 
         outcome = source.poll(send, self.clock, self.deadline.since(self.clock()))
         if isinstance(outcome, Failure):
             raise Unanswered(outcome)
         return outcome
+
+    def identify(self, agent: Agent) -> AgentSelf | None:
+        """Return an agent's answer to ``self``, waiting for at most half of the remaining time; None if it fails."""
+        try:
+            with self.connect(agent) as wire:
+                answer: AgentSelf = self.with_half_the_time().ask(wire, SELF)
+        except Unanswered:
+            return None
+        return answer

@@ -18,7 +18,10 @@ def target_address(snapshot: Snapshot) -> Address | None:
 
     That is the exporter's own address for it, unless this is a loopback address, a Unix socket, or behind a proxy.
     """
-    agent, answer = snapshot.agent, snapshot[SELF].answer or _UNANSWERED
+    if snapshot.other_agent:
+        return None  # Prometheus would store the telemetry of another agent under this name.
+    agent = snapshot.agent
+    answer = snapshot[SELF].answer or _UNANSWERED
     if agent.is_discovered or not (agent.proxy or agent.address.is_local):
         return agent.address
     return advertised_address("https" if answer.tls_http else "http", answer.http_address)
@@ -26,14 +29,14 @@ def target_address(snapshot: Snapshot) -> Address | None:
 
 def target_role(snapshot: Snapshot) -> str:
     """Return the role in the agent's certificate, which is ``server`` if it has both; empty if it is not known."""
-    if snapshot.agent.is_client:
-        return Role.CLIENT
     return next((role for role in Role if role in snapshot.known_roles), "")
 
 
 def target_group(snapshot: Snapshot, address: Address) -> Mapping[str, Any]:
     """Return the entry of an agent in Prometheus' HTTP service discovery."""
-    agent, answer = snapshot.agent, snapshot[SELF].answer or _UNANSWERED
+    agent = snapshot.agent
+    answer = snapshot[SELF].answer or _UNANSWERED
+    described = agent.registration if agent.is_discovered and agent.registration else answer
     labels = {
         "__scheme__": address.scheme,
         "__metrics_path__": "/v1/metrics",
@@ -42,8 +45,8 @@ def target_group(snapshot: Snapshot, address: Address) -> Mapping[str, Any]:
         "__meta_nomad_cluster": agent.cluster,
         "__meta_nomad_region": snapshot.known_region,
         "__meta_nomad_role": target_role(snapshot),
-        "__meta_nomad_datacenter": agent.datacenter or answer.datacenter,
-        "__meta_nomad_node_pool": agent.pool or answer.pool,
+        "__meta_nomad_datacenter": described.datacenter or answer.datacenter,
+        "__meta_nomad_node_pool": described.pool or answer.pool,
         **{f"__meta_nomad_label_{name}": value for name, value in agent.labels},
     }
     return {"targets": [address.host_port], "labels": labels}

@@ -27,6 +27,8 @@ class Seed:
     filter: str = ""
     """Nomad's filter expression that selects the clients."""
     servers_only: bool = False
+    only_node_name: str = ""
+    """If set, only the nodes with this name are read. It must be a text that needs no escaping in a filter."""
 
 
 class Refusal(StrEnum):

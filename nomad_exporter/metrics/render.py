@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.metrics.families import ANSWERS
-from nomad_exporter.metrics.families.agent_self import unknown
+from nomad_exporter.metrics.families.agent_self import INFO, registered_info, unknown
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.nodes import NODES as NODE_FAMILIES
 from nomad_exporter.metrics.families.nodes import NodeInRegion, info_labels
@@ -30,7 +30,7 @@ from nomad_exporter.metrics.family import (
 )
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import NODES, Source
+from nomad_exporter.nomad.sources import NODES, SELF, Source
 from nomad_exporter.nomad.sources.nodes import NODES_LIMIT, Node
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.budget import Budget
@@ -127,7 +127,18 @@ def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rende
         answered = [source] if _has_new_answer(snapshot, source, previous) else []
     for each in answered:
         rendered = _render_nodes(rendered) if each is NODES else _render_answer(rendered, each)
-    return rendered
+    return _with_registration(rendered) if snapshot[SELF].answer is None else rendered
+
+
+def _with_registration(rendered: Rendered) -> Rendered:
+    """Return the rendering of an agent that has not answered ``self``, with its identity as discovery knows it."""
+    agent = rendered.snapshot.agent
+    if not agent.is_discovered or agent.registration is None:
+        return rendered
+    identity = registered_info(agent.registration, agent.region)
+    line = format_samples(INFO.name, INFO.labels, identity, rendered.labels)
+    chunks = tuple(line if family is INFO else b"" for family in ANSWERS[SELF])
+    return replace(rendered, answers={**rendered.answers, SELF: RenderedAnswer(chunks, b"")})
 
 
 def _has_new_answer(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> bool:
@@ -167,7 +178,9 @@ def _render_nodes(rendered: Rendered) -> Rendered:
     """Return ``rendered`` with the newest list of nodes, as far as the budget allows; only changed nodes are new."""
     state, cluster = rendered.snapshot[NODES], rendered.snapshot.agent.cluster
     region = rendered.snapshot.known_region or UNKNOWN_REGION
-    labels = {node: (node.name, *info_labels(node)) for node in (state.answer.current if state.answer else ())}
+    labels = {
+        node: (node.name, node.own_name, *info_labels(node)) for node in (state.answer.current if state.answer else ())
+    }
     budget = rendered.node_labels.admit(list(labels.values()), state.answered or _NEVER)
     nodes = {
         node: rendered.nodes.get(node)

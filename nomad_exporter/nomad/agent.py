@@ -12,7 +12,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from typing import Literal
 
-from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.models import Role, ServerKey
 
 Scheme = Literal["http", "https", "unix"]
 
@@ -143,6 +143,39 @@ class Proxy:
 
 
 @dataclass(frozen=True, slots=True)
+class Registration:
+    """What the servers report about an agent: a member of gossip, or a node. What they did not report is empty."""
+
+    role: Role
+    id: str
+    """The Raft ID of a server, or the node ID of a client."""
+    name: str
+    """The gossip name of a server, or the node name of a client."""
+    _: KW_ONLY
+    status: str = ""
+    """The status in gossip, or that of the node."""
+    rpc_address: str = ""
+    datacenter: str = ""
+    pool: str = ""
+    version: str = ""
+
+    @property
+    def server_keys(self) -> tuple[ServerKey, ServerKey]:
+        """What can identify a server in the Raft configuration."""
+        return ("address", self.rpc_address), ("id", self.id)
+
+    @property
+    def is_alive_in_gossip(self) -> bool:
+        """Whether the agent is a server that gossip calls alive."""
+        return self.status == "alive"
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the servers have lost contact with the agent."""
+        return self.status in ("failed", "left", "down", "disconnected")
+
+
+@dataclass(frozen=True, slots=True)
 class Agent:
     """A monitored Nomad agent."""
 
@@ -162,11 +195,14 @@ class Agent:
     """The configured region, likewise."""
     proxy: Proxy | None = None
     is_discovered: bool = False
-    """Whether the servers reported the agent, and with it the following fields."""
-    member: str = ""
-    """The gossip name of a server."""
-    datacenter: str = ""
-    pool: str = ""
+    """Whether discovery found the agent. Otherwise the configuration lists it."""
+    id: str = ""
+    """The Raft ID or the node ID of a discovered agent. With another ID, it is another agent."""
+    registration: Registration | None = field(default=None, compare=False)
+    """What the servers report about a discovered agent, or about the server that a listed agent stands for.
+
+    It is not compared, so that an agent keeps its connections and its polls when its status changes.
+    """
 
     @property
     def key(self) -> AgentKey:
@@ -174,7 +210,10 @@ class Agent:
 
     @property
     def is_client(self) -> bool:
-        """Whether the agent is configured as a client only: by its role, else by the name in its certificate."""
+        """Whether the agent is discovered or configured as a client only, by its role or its ``server_name``.
+
+        Such an agent never counts as a server, whatever it claims.
+        """
         if self.roles:
             return self.roles == {Role.CLIENT}
         name = self.tls.server_name or ""

@@ -5,7 +5,7 @@ The table in the documentation is generated from ``FAILURE_REASONS``.
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
 
@@ -28,6 +28,7 @@ class FailureReason(StrEnum):
     PROTOCOL = "protocol"
     TOO_LARGE = "too_large"
     DECODE = "decode"
+    OTHER_AGENT = "other_agent"
     INTERNAL = "internal"
 
 
@@ -39,8 +40,16 @@ RESPONSIVE = frozenset(
 )
 """Reasons that imply a response of the agent, unless the body is foreign."""
 
-FOREIGN = frozenset({FailureReason.REDIRECT, FailureReason.PROTOCOL, FailureReason.TOO_LARGE, FailureReason.DECODE})
-"""Reasons that imply a response of which nothing shows that it is Nomad's.
+FOREIGN = frozenset(
+    {
+        FailureReason.REDIRECT,
+        FailureReason.PROTOCOL,
+        FailureReason.TOO_LARGE,
+        FailureReason.DECODE,
+        FailureReason.OTHER_AGENT,
+    }
+)
+"""Reasons that imply a response of which nothing shows that it is the agent's.
 
 A reason in none of these sets proves nothing about the agent.
 """
@@ -122,6 +131,10 @@ class Failure:
     def is_inconclusive(self) -> bool:
         """Whether the poll shows neither a response nor the lack of one, as after a failed name resolution."""
         return not (self.proves_life or self.counts_against_life or self.is_foreign)
+
+    def at(self, address: object) -> Failure:
+        """Return the failure with the address that was asked in its detail."""
+        return replace(self, detail=f"{address}: {self.detail}")
 
     def __str__(self) -> str:
         return f"{self.reason}: {self.detail}"
@@ -227,6 +240,13 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "The response is not what a Nomad agent returns from this endpoint.",
         "Check that a Nomad agent listens at this address. "
         "Then correct the address or, for a Nomad agent, report its version as a bug.",
+    ),
+    FailureReason.OTHER_AGENT: Remedy(
+        "A Nomad agent with another ID answers at the address that discovery has for the agent. Its answers are "
+        "discarded.",
+        "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
+        "Otherwise the agent's address leads elsewhere from here. Then correct its advertise.http, or list the agent "
+        "under agents in --config.file.",
     ),
     FailureReason.INTERNAL: Remedy(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",

@@ -99,6 +99,11 @@ class AgentSelf:
         return self.member.name if self.member else self.node_name or self.node_id
 
     @property
+    def voters(self) -> tuple[RaftServer, ...]:
+        """The voters of a server's Raft configuration."""
+        return tuple(server for server in self.configuration or () if server.suffrage == "Voter")
+
+    @property
     def is_leader(self) -> bool:
         """Whether the agent is the leader of its region."""
         return self.numbers.get("nomad.leader") == 1

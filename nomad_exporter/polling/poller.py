@@ -15,7 +15,7 @@ from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.naming import request_name
-from nomad_exporter.nomad.sources import SELF, A, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, Reply, Source
 from nomad_exporter.nomad.sources.source import Send
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
@@ -52,6 +52,8 @@ def sources_to_poll(snapshot: Snapshot, enabled: Iterable[Source[Any]]) -> tuple
 def is_to_poll(snapshot: Snapshot, source: Source[Any]) -> bool:
     """Return whether an agent is polled for ``source`` if the source is enabled."""
     # This runs whenever a poll is due, and most sources need no look at the snapshot.
+    if source.role is Role.SERVER and not snapshot.may_be_server:
+        return False
     has_role = source.role is None or source.applies_to(snapshot.roles)
     return has_role and (not source.needs_leader or snapshot.reaches_leader)
 
@@ -108,7 +110,11 @@ class Poller:
     ``on_changes`` receives the changes of each reading that does not merely repeat the previous answer.
     ``find_wire`` returns the wire to an agent, or None if a reload has removed or changed the agent. ``tokens`` knows
     how long the exporter's tokens are valid. ``seconds`` is the timeout of one poll. ``sources`` are the sources that
-    are enabled. ``on_behind`` is called for each server that seems behind its leader.
+    are enabled.
+
+    Three functions ask for work ahead of its time. ``on_behind`` is called for each server that seems behind its
+    leader. ``on_return`` is called when an agent responds again, and may be another process. ``on_membership_change``
+    is called when a poll shows that the agents of the cluster have changed.
     """
 
     def __init__(
@@ -122,10 +128,15 @@ class Poller:
         sources: Collection[Source[Any]],
         on_changes: Callable[[Agent, Sequence[Change]], None],
         on_behind: Callable[[Agent], None] = lambda _: None,
+        on_return: Callable[[Agent], None] = lambda _: None,
+        on_membership_change: Callable[[Agent], None] = lambda _: None,
     ) -> None:
         self._store, self._find_wire, self._tokens, self._clock = store, find_wire, tokens, clock
         self._seconds, self._sources = seconds, sources
-        self._on_changes, self._on_behind = on_changes, on_behind
+        self._on_changes = on_changes
+        self._on_behind = on_behind
+        self._on_return = on_return
+        self._on_membership_change = on_membership_change
 
     def wants(self, agent: Agent, source: Source[Any], group: PollGroup = PollGroup.ALL) -> bool:
         """Return whether ``source`` is to be polled and the agent is in ``group``, as far as its snapshot shows."""
@@ -139,7 +150,8 @@ class Poller:
         wire = self._find_wire(agent)
         if wire is None:
             return JobOutcome.COMPLETED
-        previous = self._snapshot(agent)[source].answer
+        before = self._snapshot(agent)
+        previous = before[source].answer
         polled = poll(source, wire, self._clock, self._seconds, lateness, previous)
         _log.debug("polled", agent=agent.name, source=source, seconds=f"{polled.seconds:.3f}", bytes=polled.size)
         reading = with_node_name(polled, self._snapshot(agent).node_name, wire.get, self._clock, self._seconds)
@@ -147,13 +159,24 @@ class Poller:
         changes = self._store.record(agent, reading)
         if changes or reading.outcome != previous:
             self._on_changes(agent, changes)
-        if source is SELF:
-            for behind in self._store.find_behind(agent):
-                self._on_behind(behind)
+        self._follow_up(before, reading)
         # A poll can also hang without a timeout, as in slow name resolution.
         is_slow = reading.seconds >= self._seconds / 2
         has_hung = isinstance(reading.outcome, Failure) and (is_slow or reading.outcome.reason is FailureReason.TIMEOUT)
         return JobOutcome.HUNG if has_hung else JobOutcome.COMPLETED
+
+    def _follow_up(self, before: Snapshot, reading: Reading[Any]) -> None:
+        """Ask for the work that a recorded reading makes urgent; ``before`` is the snapshot before its poll."""
+        agent = before.agent
+        if reading.source is HEALTH:
+            if _has_returned(before, reading):
+                self._on_return(agent)
+            return
+        if reading.source is SELF:
+            for behind in self._store.find_behind(agent):
+                self._on_behind(behind)
+        if _has_other_membership(before, self._snapshot(agent)):
+            self._on_membership_change(agent)
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
         """Return ``reading`` with the validity of the token, if the agent has accepted one."""
@@ -167,6 +190,30 @@ class Poller:
         entry = self._store.get(agent.name, agent.cluster)
         # After a reload, another agent can have the name.
         return entry.snapshot if entry and entry.snapshot.agent == agent else Snapshot(agent)
+
+
+def _has_returned(before: Snapshot, health: Reading[Any]) -> bool:
+    """Return whether a poll of ``health`` was answered after an interruption, perhaps by another process."""
+    if isinstance(health.outcome, Failure):
+        return False
+    failure = before[HEALTH].failure
+    if failure and failure.counts_as_lost_voter:
+        return True
+    # A gateway may close every connection. The polls that this adds are affordable only for the few servers.
+    return health.was_closed and before.may_be_server
+
+
+def _has_other_membership(before: Snapshot, after: Snapshot) -> bool:
+    """Return whether gossip or the Raft configuration has changed, or another agent has begun to answer."""
+    if after.other_agent and not before.other_agent:
+        return True
+    old_members = before[MEMBERS].answer
+    new_members = after[MEMBERS].answer
+    if old_members and new_members and old_members.members != new_members.members:
+        return True
+    old = before.server_answer
+    new = after.server_answer
+    return old is not None and new is not None and old.configuration != new.configuration
 
 
 # Names of clients that do not report their own: requested beside polls of ``self``, and kept in the snapshot.

@@ -17,6 +17,9 @@ from nomad_exporter.nomad.stats import Number
 REPLICATION_SECONDS = 1.0
 """The time after which a healthy follower has stored every entry that its leader has committed."""
 
+SECOND_LOOK_SECONDS = 3 * REPLICATION_SECONDS
+"""The time after an answer within which the next answer counts as a second look at the same state."""
+
 MAX_COMMITS = 4
 """The number of remembered commit indexes: enough for a follower that is polled long before or after its leader."""
 
@@ -27,7 +30,7 @@ HANG_SECONDS = 29.0
 """The time for which a queue must not move to be suspicious: half a minute, less what a poll can be early."""
 
 STALL_SECONDS = 10.0
-"""The time for which a leader commits none of its newer entries if it has lost its majority; else it takes moments."""
+"""A leader that commits no pending entry for this long has lost its majority."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +141,19 @@ class Replication:
     def is_stalled(self) -> bool:
         """Whether too few voters acknowledge the entries of this leader, so that it commits none."""
         return self._has_lasted(self.uncommitted[0] if self.uncommitted else None, STALL_SECONDS)
+
+    @property
+    def may_be_stalled(self) -> bool:
+        """Whether this leader has committed no pending entry in a time in which healthy followers store it."""
+        return self._has_lasted(self.uncommitted[0] if self.uncommitted else None, REPLICATION_SECONDS)
+
+    @property
+    def needs_second_look(self) -> bool:
+        """Whether this leader has a pending entry, and one more answer will show if it commits the entry."""
+        if self.uncommitted is None or self.may_be_stalled:
+            return False
+        # A busy leader nearly always has a pending entry, so a second look must not lead to a third.
+        return len(self.commits) < 2 or self.commits[-1][0].since(self.commits[-2][0]) >= SECOND_LOOK_SECONDS
 
     @property
     def is_hanging(self) -> bool:

@@ -123,11 +123,14 @@ class Schedule:
             self._timetable.replace(jobs, self._clock().monotonic)
         self._advance_beat(self._clock())
 
-    def hasten(self, name: str, seconds: float) -> None:
-        """Run the job ``name`` in ``seconds`` if it is due later, and then again at its own phase."""
+    def hasten(self, name: str, seconds: float, ends_backoff: bool = False) -> None:
+        """Run the job ``name`` in ``seconds`` if it is due later, and then again at its own phase.
+
+        ``ends_backoff`` is as in ``Timetable.hasten``.
+        """
         at = self._clock()
         with self._lock:
-            self._timetable.hasten(name, at.monotonic + seconds)
+            self._timetable.hasten(name, at.monotonic + seconds, ends_backoff)
         self._advance_beat(at)
 
     def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:

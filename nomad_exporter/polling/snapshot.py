@@ -28,6 +28,7 @@ from nomad_exporter.polling.replication import Contacts, Replication, update_con
 REGIONS_PER_HOUR = 16
 """Maximum number of regions of one agent in an hour: each is another cluster. A region changes only with a restart."""
 
+_ONLY_CLIENT = frozenset({Role.CLIENT})
 _NO_CERTIFICATES = Certificates()
 _NO_HISTORY = History()
 _NO_IDENTITY = Identity()
@@ -141,6 +142,10 @@ class Snapshot(Struct, frozen=True):
     """When an answer to ``self`` first repeated leader and raft configuration; None if the newest changed them."""
     identity: Identity = _NO_IDENTITY
     """Who answers ``self``."""
+    other_agent: AgentSelf | None = None
+    """The newest answer to ``self`` at the address of a discovered agent, if that answer had another ID."""
+    unhealthy_since: Instant | None = None
+    """When the first poll began after which the agent did not reach a leader; None while it reaches one."""
     region: str = ""
     """The agent's region as answered."""
     regions: Budget[str] = _REGIONS
@@ -234,9 +239,27 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def known_roles(self) -> frozenset[Role]:
-        """The agent's roles as answered, else as configured, for labels and counts only; empty if neither is known."""
-        # No verdict may depend on a configured role: it is no evidence.
+        """The roles by which the agent is labelled and counted: as answered, else as configured; empty if unknown."""
+        if self.agent.is_client:
+            return _ONLY_CLIENT
         return self.roles or self.agent.roles
+
+    @property
+    def may_be_server(self) -> bool:
+        """Whether the agent may count as a server: as a leader, a peer, a witness or the source of the nodes.
+
+        A client runs the jobs of others and can claim anything. So an agent that is configured or discovered only as a
+        client never counts as a server.
+        """
+        return not self.agent.is_client and self.roles != _ONLY_CLIENT
+
+    @property
+    def server_answer(self) -> AgentSelf | None:
+        """The newest answer to ``self`` if the agent counts as a server; None for any other agent."""
+        answer = self[SELF].answer
+        if answer is None or Role.SERVER not in answer.roles or self.agent.is_client:
+            return None
+        return answer
 
     @property
     def known_region(self) -> str:
@@ -247,19 +270,21 @@ class Snapshot(Struct, frozen=True):
     def reaches_leader(self) -> bool:
         """Whether the newest poll of ``health`` found a healthy server that reaches its leader."""
         health = self[HEALTH]
-        check = health.answer.plain.checks.get(Role.SERVER) if health.answer and not health.failure else None
-        return check is not None and check.ok
+        if health.answer is None or health.failure or self.other_agent:
+            return False
+        check = health.answer.plain.checks.get(Role.SERVER)
+        return check is not None and check.ok and self.may_be_server
 
     @property
     def leadership(self) -> Leadership | None:
         """The leadership that this server claims or follows; None if it knows no leader."""
-        answer = self[SELF].answer
+        answer = self.server_answer
         return (self.agent.cluster, answer.leader_address) if answer and answer.leader_address else None
 
     @property
     def is_leader(self) -> bool:
         """Whether this server claims to lead."""
-        answer = self[SELF].answer
+        answer = self.server_answer
         return answer is not None and answer.is_leader
 
     def committed_before(self, poll: Instant, follower: AgentSelf) -> Number | None:

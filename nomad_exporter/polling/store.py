@@ -1,10 +1,10 @@
-"""The store: the only state that changes. It keeps the newest snapshot of every agent and the snapshot's rendering."""
+"""The store: the newest snapshot of every agent, and the rendering of each snapshot."""
 
 from __future__ import annotations
 
 import threading
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Generic, TypeVar
 
 from msgspec import Struct
@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
-from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import SELF, SOURCES, Source
+from nomad_exporter.nomad.sources import NODES, SELF, SOURCES, Source
+from nomad_exporter.nomad.sources.nodes import OWN_NAMES, NodeNames, Nodes
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.polling.transitions import Change, apply
@@ -53,6 +53,7 @@ class Store(Generic[R]):
         self._peers: defaultdict[Leadership, set[AgentKey]] = defaultdict(set)
         self._last_activity = Instant(0.0, float("-inf"))
         self._is_stopped = False
+        self._node_names: Mapping[tuple[str, str], NodeNames] = {}
 
     def record(self, agent: Agent, reading: Reading[Any]) -> tuple[Change, ...]:
         """Record a reading and return the changes it caused.
@@ -66,17 +67,39 @@ class Store(Generic[R]):
                 return ()
             if entry is None or entry.snapshot.agent != agent:
                 return ()
+            if isinstance(reading.outcome, Nodes):
+                reading = replace(reading, outcome=self._named(reading.outcome, entry.snapshot))
             snapshot, changes = apply(entry.snapshot, reading, self._committed(agent, reading))
             self._entries[agent.key] = Entry(snapshot, self._render(snapshot, reading.source, entry.rendered))
             if reading.source is SELF:
                 self._move(agent.key, entry.snapshot.leadership, snapshot.leadership)
-            if reading.source.once_per_region and not isinstance(reading.outcome, Failure):
+            if reading.source.once_per_region and snapshot[reading.source].answer is reading.outcome:
                 self._clear(reading.source, self._others_in_region(snapshot))
             if snapshot.is_polled and not entry.snapshot.is_polled:
                 self._pending.discard(agent.key)
                 self._unpolled[agent.cluster] -= 1
                 self._update_polled_clusters()
             return changes
+
+    def name_nodes(self, names: Mapping[tuple[str, str], NodeNames]) -> None:
+        """Give the nodes of each cluster and region these names, in the newest list of nodes and in later ones."""
+        with self._lock:
+            self._node_names = names
+            for key in [key for keys in self._peers.values() for key in keys]:
+                self._entries[key] = self._with_named_nodes(self._entries[key])
+
+    def _with_named_nodes(self, entry: Entry[R]) -> Entry[R]:
+        state = entry.snapshot[NODES]
+        nodes = self._named(state.answer, entry.snapshot) if state.answer else None
+        if nodes is state.answer:
+            return entry
+        snapshot = replace(entry.snapshot, states={**entry.snapshot.states, NODES: replace(state, answer=nodes)})
+        # After a failed poll, the answer of its source is rendered again only together with all others.
+        changed_source = None if state.failure else NODES
+        return Entry(snapshot, self._render(snapshot, changed_source, entry.rendered))
+
+    def _named(self, nodes: Nodes, server: Snapshot) -> Nodes:
+        return nodes.with_names(self._node_names.get((server.agent.cluster, server.known_region), OWN_NAMES))
 
     def _committed(self, agent: Agent, reading: Reading[Any]) -> Number | None:
         """Return the index that a follower must have stored by this poll, as far as its leader is monitored."""
@@ -87,14 +110,20 @@ class Store(Generic[R]):
         return leader.committed_before(reading.began, answer) if leader else None
 
     def find_behind(self, agent: Agent) -> list[Agent]:
-        """Return the servers that seem behind their leader since the newest answer of ``agent``."""
+        """Return the servers that seem behind their leader since the newest answer of ``agent``.
+
+        A leader is behind, too, if it has not committed its own newest entry.
+        """
         with self._lock:
             entry = self._entries.get(agent.key)
             leader, peers = self._find_peers(entry.snapshot.leadership if entry else None)
             if leader is None:
                 return []
             polled = peers if leader.agent == agent else [peer for peer in peers if peer.agent == agent]
-            return [peer.agent for peer in polled if peer.replication.seems_behind(leader.replication)]
+            behind = [peer.agent for peer in polled if peer.replication.seems_behind(leader.replication)]
+            if leader.agent == agent and leader.replication.needs_second_look:
+                behind.append(agent)
+            return behind
 
     def is_first_peer(self, agent: Agent) -> bool:
         """Return whether ``agent`` is the first, by name, of the servers that reach their leader and keep up with it.
@@ -222,11 +251,17 @@ class Store(Generic[R]):
 
     def _entry_after(self, before: Entry[R] | None, agent: Agent) -> Entry[R]:
         """Return the entry of ``agent`` after a reload; what is known of it is kept at the same address."""
-        if before and (before.snapshot.agent is agent or before.snapshot.agent == agent):
+        if before is None:
+            return self._new_entry(agent)
+        old = before.snapshot.agent
+        if old is agent or (old == agent and old.registration == agent.registration):
             return before
-        if before is None or before.snapshot.agent.address != agent.address:
+        if old.address != agent.address:
             return self._new_entry(agent)
         snapshot = replace(before.snapshot, agent=agent)
+        if old.id != agent.id:
+            # The counters go on, but the answers were those of its predecessor.
+            snapshot = replace(snapshot.cleared(*SOURCES), other_agent=None)
         return Entry(snapshot, self._render(snapshot, None, None))
 
     def _new_entry(self, agent: Agent) -> Entry[R]:

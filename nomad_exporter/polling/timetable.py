@@ -97,10 +97,15 @@ class Timetable:
         for scheduled in before.values():
             scheduled.is_removed = True
 
-    def hasten(self, name: str, due: float) -> None:
-        """Let the job ``name`` run at ``due`` if it is due later, and neither runs nor hangs."""
+    def hasten(self, name: str, due: float, ends_backoff: bool = False) -> None:
+        """Let the job ``name`` run at ``due`` if it is due later and does not run.
+
+        A job that was put off because it hung stays put off, unless ``ends_backoff`` is set.
+        """
         scheduled = self._jobs.get(name)
-        if scheduled and due < scheduled.due and not (scheduled.is_running or scheduled.hung_runs):
+        if scheduled is None or scheduled.is_running or scheduled.due <= due:
+            return
+        if ends_backoff or not scheduled.hung_runs:
             scheduled.is_removed = True
             self._add(ScheduledJob(scheduled.job, due))
 

@@ -14,6 +14,7 @@ from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import Number
+from nomad_exporter.polling.attribution import attribute
 from nomad_exporter.polling.history import (
     Gossip,
     History,
@@ -113,6 +114,7 @@ def apply(
 
     ``committed`` is the index that a server must have stored by then; None if that is not known.
     """
+    before, reading = attribute(before, reading)
     after = before.after(reading)
     if _repeats_health(before, after, reading):  # As nearly all polls of a healthy fleet do.
         return after, ()
@@ -123,7 +125,11 @@ def apply(
     changes = tuple(_changes(before, structs.replace(after, history=history), restart_proofs))
     transitions = [change.transition for change in changes if change.transition]
     counted = history.with_transitions(transitions, reading.ended)
-    return structs.replace(after, history=counted, replication=replication, news=reading), changes
+    unhealthy_since = None if after.reaches_leader else before.unhealthy_since or reading.began
+    snapshot = structs.replace(
+        after, history=counted, replication=replication, unhealthy_since=unhealthy_since, news=reading
+    )
+    return snapshot, changes
 
 
 def _repeats_health(before: Snapshot, after: Snapshot, reading: Reading[Any]) -> bool:

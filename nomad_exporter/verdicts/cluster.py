@@ -12,10 +12,11 @@ from enum import StrEnum
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import NODES, SELF
+from nomad_exporter.nomad.sources import NODES
 from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.live import may_listen_elsewhere
 from nomad_exporter.verdicts.quorum import (
     NO_CONFIGURATION,
     Leader,
@@ -38,6 +39,12 @@ TOLERANT_VOTERS = 3
 
 NAME_EACH_SERVER = "Set another name for each server (name in Nomad's configuration), then restart it."
 """The remedy if several servers have one name."""
+
+LIST_THE_SERVERS = (
+    "Stop no server. Name a server as the seed, so that discovery learns the port of its HTTP API. If the servers "
+    "differ in that port, list them under agents in --config.file."
+)
+"""The remedy if discovery has found the servers, but not their HTTP APIs."""
 
 
 class ClusterStatus(StrEnum):
@@ -88,6 +95,8 @@ class ClusterState:
     """Whether the role of an agent is neither reported nor configured."""
     has_leader: bool = False
     """Whether a server has recently reached its leader."""
+    is_out_of_reach: bool = False
+    """Whether gossip calls a server alive, but no server has ever answered at the address that discovery guessed."""
     quorums: tuple[QuorumState, ...] = ()
     """The states of the groups of servers that share voters: normally one, none if no Raft configuration is known."""
     agents: tuple[str, ...] = ()
@@ -133,7 +142,7 @@ class ClusterState:
             return ClusterStatus.CONFLICTING
         quorum = self.quorum
         if quorum is None:
-            return ClusterStatus.UNKNOWN if self.has_leader else ClusterStatus.NO_LEADER
+            return ClusterStatus.UNKNOWN if self.has_leader or self.is_out_of_reach else ClusterStatus.NO_LEADER
         applies = {
             ClusterStatus.CONFLICTING: quorum.has_lasting_conflict,
             ClusterStatus.QUORUM_LOST: quorum.is_quorum_lost,
@@ -220,9 +229,8 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         servers=_count(servers),
         clients=_count(clients),
         has_unknown_roles=not all(roles),
-        has_leader=any(
-            is_healthy(each.snapshot, now, thresholds) for each in servers if not each.snapshot.agent.is_client
-        ),
+        has_leader=any(is_healthy(each.snapshot, now, thresholds) for each in servers),
+        is_out_of_reach=_is_out_of_reach([each.snapshot for each in servers]),
         quorums=quorums,
         agents=tuple(each.snapshot.agent.name for each in servers),
         namesakes=_find_namesakes(each.snapshot for each in servers),
@@ -230,10 +238,14 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
     )
 
 
+def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
+    return not any(server.roles for server in servers) and any(map(may_listen_elsewhere, servers))
+
+
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:
     claims: dict[str, dict[str, str]] = defaultdict(dict)
     for snapshot in servers:
-        answer = snapshot[SELF].answer
+        answer = snapshot.server_answer
         if answer and answer.member:
             claims[answer.member.name][answer.member.id] = snapshot.agent.name
     return {name: tuple(agents.values()) for name, agents in claims.items() if len(agents) > 1}
@@ -258,6 +270,10 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
         problems = (find_problem(each, effect, counts=True, could_count=True) for each in states)
         safe = quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
         return next(filter(None, problems), safe)
+    if cluster.is_out_of_reach:
+        names = format_list(cluster.agents)
+        message = f"Gossip calls servers alive, but none of them answers at its discovered address: {names}."
+        return quorum_verdict(VerdictReason.UNKNOWN, message, LIST_THE_SERVERS)
     if cluster.servers and not cluster.has_leader and cluster.namesakes:
         name, agents = next(iter(cluster.namesakes.items()))
         message = f"The servers {format_list(agents)} share the name {name}, so gossip refuses all but one of them."

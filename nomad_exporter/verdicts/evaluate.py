@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from enum import StrEnum
 from typing import NamedTuple
@@ -11,13 +12,14 @@ from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.verdicts.client_quorum import NO_KNOWN_SERVERS, KnownServers, client_quorum, find_known_servers
 from nomad_exporter.verdicts.live import live, polling_problem
 from nomad_exporter.verdicts.quorum import QuorumState, build_quorum_state, quorum, quorum_verdict
 from nomad_exporter.verdicts.ready import identity_problems, ready
 from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
-from nomad_exporter.verdicts.view import View, build_view, group_by_cluster
+from nomad_exporter.verdicts.view import UnseenServer, View, build_unseen_server, build_view, group_by_cluster
 
 CORRECT_ROLE = (
     "If the agent is a server, correct its role or server_name in --config.file. Otherwise check the agent: a client "
@@ -92,11 +94,22 @@ def evaluate(
     All servers of the fleet are evidence for the quorum of their cluster.
     """
     # Only the quorum depends on other agents, so other questions do not iterate over the fleet.
-    servers: Mapping[AgentKey, ServerQuorum] = {}
-    if Question.QUORUM in questions:
-        servers = server_quorums(fleet, {snapshot.agent.key for snapshot in selected}, now, thresholds)
+    if Question.QUORUM not in questions:
+        return [evaluate_agent(snapshot, None, now, thresholds, questions) for snapshot in selected]
+    snapshots = list(fleet)
+    quorums = server_quorums(snapshots, {snapshot.agent.key for snapshot in selected}, now, thresholds)
+    has_clients = not all(snapshot.may_be_server for snapshot in selected)
+    known_servers = find_known_servers(snapshots) if has_clients else {}
     return [
-        evaluate_agent(snapshot, servers.get(snapshot.agent.key), now, thresholds, questions) for snapshot in selected
+        evaluate_agent(
+            snapshot,
+            quorums.get(snapshot.agent.key),
+            now,
+            thresholds,
+            questions,
+            known_servers=known_servers.get(snapshot.agent.cluster, NO_KNOWN_SERVERS),
+        )
+        for snapshot in selected
     ]
 
 
@@ -106,9 +119,16 @@ def evaluate_agent(
     now: Instant,
     thresholds: Thresholds,
     questions: Iterable[Question] = tuple(Question),
+    *,
+    known_servers: KnownServers = NO_KNOWN_SERVERS,
 ) -> Evaluation:
     """Evaluate the verdicts about one agent; ``server`` is None unless the agent is a server that has answered self."""
-    verdicts = {question: _RULES[question](snapshot, server, now, thresholds) for question in questions}
+    verdicts: dict[Question, Verdict] = {}
+    for question in questions:
+        if question is Question.QUORUM:
+            verdicts[question] = _quorum(snapshot, server, known_servers, now, thresholds)
+        else:
+            verdicts[question] = _RULES[question](snapshot, now, thresholds)
     return Evaluation(snapshot, verdicts, server.quorum_state if server else None)
 
 
@@ -119,36 +139,41 @@ def server_quorums(
 
     A server that has never answered self is missing from the result.
     """
-    snapshots = list(fleet)
-    views = [view for snapshot in snapshots if (view := build_view(snapshot, now, thresholds))]
-    unidentified = {snapshot.agent.cluster for snapshot in snapshots if _is_unidentified(snapshot)}
-    return {
-        (view.cluster, view.agent): ServerQuorum(view, state)
-        for cluster in group_by_cluster(views)
-        if any((view.cluster, view.agent) in agents for view in cluster)
-        for state in [build_quorum_state(cluster, thresholds, cluster[0].cluster in unidentified)]
-        for view in cluster
-    }
+    views = []
+    unidentified = set()
+    unseen: dict[str, list[UnseenServer]] = defaultdict(list)
+    for snapshot in fleet:
+        if view := build_view(snapshot, now, thresholds):
+            views.append(view)
+            continue
+        if server := build_unseen_server(snapshot):
+            unseen[snapshot.agent.cluster].append(server)
+        if _is_unidentified(snapshot):
+            unidentified.add(snapshot.agent.cluster)
+    quorums: dict[AgentKey, ServerQuorum] = {}
+    for group in group_by_cluster(views):
+        cluster = group[0].cluster
+        if any((cluster, view.agent) in agents for view in group):
+            state = build_quorum_state(group, thresholds, cluster in unidentified, unseen[cluster])
+            quorums |= {(cluster, view.agent): ServerQuorum(view, state) for view in group}
+    return quorums
 
 
 def _is_unidentified(snapshot: Snapshot) -> bool:
-    """Return whether the agent may be a server, but it is not known which one."""
-    has_no_view = snapshot[SELF].answer is None or snapshot.identity.has_several or snapshot.agent.is_client
-    return has_no_view and snapshot.roles != {Role.CLIENT}
+    """Return whether a listed agent without a view may in fact be one of the voters."""
+    # This includes an agent that is configured as a client and has not confirmed that: its role may be a mistake.
+    return not snapshot.agent.is_discovered and snapshot.roles != {Role.CLIENT}
 
 
-_NOT_A_VOTER = quorum_verdict(
-    VerdictReason.NOT_A_VOTER,
-    "Safe to stop: the agent is a client, and no quorum depends on it.",
-)
-
-
-def _quorum(snapshot: Snapshot, server: ServerQuorum | None, now: Instant, thresholds: Thresholds) -> Verdict:
-    problem = polling_problem(Question.QUORUM, snapshot, now, thresholds)
-    if problem := problem or next(identity_problems(Question.QUORUM, snapshot), None):
+def _quorum(
+    snapshot: Snapshot, server: ServerQuorum | None, known_servers: KnownServers, now: Instant, thresholds: Thresholds
+) -> Verdict:
+    if problem := polling_problem(Question.QUORUM, snapshot, now, thresholds):
+        return problem
+    if problem := next(identity_problems(Question.QUORUM, snapshot), None):
         return problem
     if snapshot.roles == {Role.CLIENT}:
-        return _NOT_A_VOTER
+        return client_quorum(snapshot, known_servers)
     if snapshot[SELF].last is None:
         return quorum_verdict(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     if snapshot.agent.is_client and Role.SERVER in snapshot.roles:
@@ -161,8 +186,8 @@ def _quorum(snapshot: Snapshot, server: ServerQuorum | None, now: Instant, thres
     return quorum(server.view, server.quorum_state, thresholds)
 
 
-_RULES: Mapping[Question, Callable[[Snapshot, ServerQuorum | None, Instant, Thresholds], Verdict]] = {
-    Question.LIVE: lambda snapshot, _, now, thresholds: live(snapshot, now, thresholds),
-    Question.READY: lambda snapshot, _, now, thresholds: ready(snapshot, now, thresholds),
-    Question.QUORUM: _quorum,
+_RULES: Mapping[Question, Callable[[Snapshot, Instant, Thresholds], Verdict]] = {
+    Question.LIVE: live,
+    Question.READY: ready,
 }
+"""The verdicts that depend on no other agent."""

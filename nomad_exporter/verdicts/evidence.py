@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
 from nomad_exporter.nomad.models import AutopilotServer, Member, Members, RaftServer, ServerKey, member_keys, server_key
 from nomad_exporter.verdicts.verdict import Thresholds
-from nomad_exporter.verdicts.view import Cluster, View, credible_views, keeps_up
+from nomad_exporter.verdicts.view import Cluster, UnseenServer, View, credible_views, keeps_up
 
 # Servers are assumed not to lie about their Raft state.
 
@@ -136,22 +136,30 @@ class Index:
     """The IDs of the servers of which one of these answers proves nothing."""
     has_unidentified: bool
     """Whether a voter that is not monitored under its own name may be one of the monitored agents."""
+    unseen: Mapping[ServerKey, UnseenServer]
+    """The monitored servers without a view, by what can identify them."""
 
     def name(self, server: RaftServer) -> str:
         """Return the server's name as a monitored agent, else its name in gossip, else its address."""
+        if unseen := self.unseen_server(server):
+            return unseen.agent
         return self.names.get(server_key(server), server.address)
 
     def views_of(self, server: RaftServer) -> Sequence[View]:
         """Return the views of ``server``."""
         return self.views.get(server_key(server), ())
 
+    def unseen_server(self, server: RaftServer) -> UnseenServer | None:
+        """Return what discovery knows of ``server``; None if the server has a view, or was not discovered."""
+        return None if self.views_of(server) else self.unseen.get(server_key(server))
+
     def views_at_address_of(self, server: RaftServer) -> Sequence[View]:
         """Return the views of ``server``, and of another server that has taken over its address; some of them twice."""
         return *self.views.get(("address", server.address), ()), *self.views.get(("id", server.id), ())
 
 
-def build_index(cluster: Cluster, has_unidentified: bool) -> Index:
-    """Return what the views of a cluster report; ``has_unidentified`` is as in ``Index``."""
+def build_index(cluster: Cluster, has_unidentified: bool, unseen: Iterable[UnseenServer]) -> Index:
+    """Return what the views of a cluster report; ``has_unidentified`` and ``unseen`` are as in ``Index``."""
     healthy = [view for view in credible_views(cluster) if view.is_healthy]
     alive = [_member_keys(view.gossip, lambda status: status == "alive") for view in healthy if view.gossip]
     present = [_member_keys(view.gossip, lambda status: status != "left") for view in healthy if view.gossip]
@@ -166,6 +174,7 @@ def build_index(cluster: Cluster, has_unidentified: bool) -> Index:
         warned=frozenset(server.id for known in autopilot for server in known.values() if not server.healthy),
         repeated=frozenset().union(*(view.repeated for view in healthy if view.autopilot)),
         has_unidentified=has_unidentified,
+        unseen={key: server for server in unseen for key in server.keys},
     )
 
 
@@ -204,6 +213,8 @@ def collect_evidence(
     monitored = index.views_at_address_of(voter)
     if monitored:
         evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, authoritative, leading, monitored, thresholds)
+    elif unseen := index.unseen_server(voter):
+        evidence[EvidenceSource.DIRECT] = False if unseen.is_lost else None
     elif index.has_unidentified:
         evidence[EvidenceSource.DIRECT] = None
     # The exporter's own polls prove more, if they include the leader's. Only a warning of autopilot counts beside them.
@@ -238,6 +249,10 @@ def find_lost(
     """Return the voters that are lost to the exporter, or if they are not monitored, to all healthy servers."""
     views = {voter: index.views_of(voter) for voter in authoritative.voters}
     polled = {voter: loss for voter, own in views.items() if own and (loss := _find_loss(own, leading, thresholds))}
+    for voter in views:
+        unseen = index.unseen_server(voter)
+        if unseen and unseen.is_lost:
+            polled[voter] = Loss.UNRESPONSIVE
     in_gossip = {
         voter: loss
         for voter, own in views.items()
@@ -266,9 +281,16 @@ def _find_loss(views: Sequence[View], leading: View | None, thresholds: Threshol
     return Loss.LAGGING if any(keeps_up(view, leading, thresholds) is False for view in views) else None
 
 
-def find_doubt(evidence: Evidence, views: Sequence[View]) -> str:
+NO_RESPONSE_YET = "no response, although gossip says alive"
+"""Why a discovered server is unknown that has never answered: it may have just died, or listen elsewhere."""
+
+
+def find_doubt(voter: RaftServer, evidence: Evidence, index: Index) -> str:
     """Return why a voter is unknown, for a message."""
-    known = [view.replication for view in views if view.replication]
+    unseen = index.unseen_server(voter)
+    if unseen and unseen.is_unresponsive:
+        return NO_RESPONSE_YET
+    known = [view.replication for view in index.views_of(voter) if view.replication]
     if any(replication.may_hang for replication in known):
         return "its state machine may hang"
     if any(replication.lagging_answers for replication in known):

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
-from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, humanize, in_brackets, poll_reason
@@ -16,7 +16,8 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     """Return whether the agent is live: fewer than ``thresholds.failure_threshold`` health polls in a row failed.
 
     Only unresponsive polls count as failed. Any HTTP status of Nomad and any TLS error is a response; what somebody
-    else returns for the agent is not. If nothing was proven recently, the agent counts as live.
+    else returns for the agent is not. If nothing was proven recently, the agent counts as live. So does a server that
+    gossip calls alive and that has never answered at its discovered address, because that address is only a guess.
     """
     if problem := polling_problem(Question.LIVE, snapshot, now, thresholds):
         return problem
@@ -27,7 +28,11 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     if failures < thresholds.failure_threshold:
         doubt = _doubt(snapshot, failures, thresholds)
         return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
-    failure, message = snapshot[HEALTH].failure, f"{_no_response(snapshot)}."
+    if may_listen_elsewhere(snapshot):
+        message = f"{_no_response(snapshot)}, but gossip calls the server alive, and its address is only a guess."
+        return Verdict(Question.LIVE, VerdictReason.OK, message)
+    failure = snapshot[HEALTH].failure
+    message = f"{_no_response(snapshot)}."
     if failure and failure.counts_against_life:
         return poll_problem(Question.LIVE, snapshot, failure, message)
     # The newest failure is the exporter's own, which neither adds to the evidence nor takes it away.
@@ -35,6 +40,17 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
 
 
 _RESPONDING = Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.")
+
+
+def may_listen_elsewhere(snapshot: Snapshot) -> bool:
+    """Return whether a server that gossip calls alive has never answered at the address that discovery guessed."""
+    registration = snapshot.agent.registration
+    return _was_never_reached(snapshot) and registration is not None and registration.is_alive_in_gossip
+
+
+def _was_never_reached(snapshot: Snapshot) -> bool:
+    """Return whether a discovered agent has never shown its ID at the address that discovery has for it."""
+    return snapshot.agent.is_discovered and snapshot[SELF].answer is None
 
 
 def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
@@ -53,14 +69,20 @@ def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresh
 def poll_problem(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
     """Return the verdict after a failed poll, with the failure's remedy unless the agent merely does not respond."""
     reason = poll_reason(failure) if failure else VerdictReason.POLL_ERROR
-    if reason is VerdictReason.UNRESPONSIVE and snapshot.agent.is_discovered and not snapshot.roles:
-        return Verdict(question, reason, message, _NEVER_REACHED)
-    return Verdict(question, reason, message, failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else "")
+    if reason is VerdictReason.POLL_ERROR:
+        return Verdict(question, reason, message, failure_remedy(failure))
+    registration = snapshot.agent.registration
+    if registration is None or not _was_never_reached(snapshot):
+        return Verdict(question, reason, message)
+    if registration.is_given_up:
+        return Verdict(question, reason, f"{message} The servers report the agent as {registration.status}.")
+    return Verdict(question, reason, message, _NEVER_REACHED)
 
 
 _NEVER_REACHED = (
-    "The agent has never answered at its discovered address. If nomad node status or nomad server members shows it as "
-    "working, only its HTTP API is not reachable from here: check advertise.http and the firewall. Otherwise start it."
+    "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
+    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
+    "list its address under agents in --config.file."
 )
 
 
@@ -69,6 +91,8 @@ def _doubt(snapshot: Snapshot, failures: int, thresholds: Thresholds) -> str:
     failure = snapshot[HEALTH].failure
     if failures:
         return f"{_no_response(snapshot)}; below the failure threshold of {thresholds.failure_threshold}."
+    if failure and failure.reason is FailureReason.OTHER_AGENT:
+        return "Another agent answers at the agent's address, so nothing is known of the agent."
     if is_answered_by_another(snapshot):
         return f"{ANSWERED_BY_ANOTHER}{in_brackets(failure)}."
     if failure and failure.reason in _TLS_REASONS and not failure.has_partial_response:

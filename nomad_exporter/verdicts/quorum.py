@@ -9,9 +9,11 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property, partial
 
+from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.models import RaftServer, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.verdicts.evidence import (
+    NO_RESPONSE_YET,
     Evidence,
     EvidenceSource,
     Index,
@@ -32,6 +34,7 @@ from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
 from nomad_exporter.verdicts.view import (
     MAX_CONFIGURATIONS,
     Cluster,
+    UnseenServer,
     View,
     authoritative_view,
     credible_views,
@@ -81,6 +84,8 @@ class QuorumState:
     """The leader, if its state machine hangs: the cluster takes no writes until this server is stopped."""
     is_stalled: bool = False
     """Whether the leader has entries that too few voters acknowledge."""
+    may_be_stalled: bool = False
+    """Whether such an entry has waited for a second at least, which may also be due to a slow disk."""
     has_conflict: bool = False
     """Whether healthy servers contradict each other."""
     has_lasting_conflict: bool = False
@@ -93,6 +98,8 @@ class QuorumState:
     """The leader of the newest term that a server reports, healthy or not."""
     oldest_evidence: float | None = None
     """The age in seconds of the oldest health answer that proves a server healthy."""
+    confirmed_at: Mapping[RaftServer, Instant | None] = field(default_factory=dict)
+    """The voters that are proven healthy, each with the arrival of the health answer that confirmed it."""
     others: tuple[QuorumState, ...] = ()
     """The states by the other voters that healthy servers report. A stop must be safe by each of the states."""
 
@@ -141,16 +148,18 @@ class QuorumState:
         return evidence_by_key
 
 
-def build_quorum_state(cluster: Cluster, thresholds: Thresholds, has_unidentified: bool = False) -> QuorumState | None:
+def build_quorum_state(
+    cluster: Cluster, thresholds: Thresholds, has_unidentified: bool = False, unseen: Iterable[UnseenServer] = ()
+) -> QuorumState | None:
     """Build the quorum state of a cluster; return None if no view contains a voter.
 
     With ``has_unidentified``, some monitored agents have never answered self. A voter that is not monitored under its
-    own name may then be one of these agents.
+    own name may then be one of these agents. ``unseen`` are the servers that only discovery identifies.
     """
     authoritative = authoritative_view(cluster)
     if authoritative is None or not authoritative.voters:
         return None
-    index = build_index(cluster, has_unidentified)
+    index = build_index(cluster, has_unidentified, unseen)
     state, others = _build(authoritative, cluster, index, thresholds), other_views(cluster, authoritative)
     if not others:
         return state
@@ -176,6 +185,7 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
     leading = next((view for view in index.views_of(leader) if view.is_fresh), None) if leader else None
     evidence = {voter: collect_evidence(voter, authoritative, leading, index, thresholds) for voter in voters}
     lost = find_lost(authoritative, leading, index, thresholds)
+    replication = leading.replication if leading else None
     return QuorumState(
         count=count_voters(evidence.values(), thresholds.trust_gossip),
         evidence=evidence,
@@ -183,21 +193,33 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
         names={voter: index.name(voter) for voter in voters},
         lost=lost,
         unknown={
-            voter: find_doubt(found, index.views_of(voter))
+            voter: find_doubt(voter, found, index)
             for voter, found in evidence.items()
             if not (is_proven_healthy(found, thresholds.trust_gossip) or is_unhealthy(found))
         },
         basis=basis(evidence.values(), thresholds.trust_gossip),
         leader=_healthy_leader(authoritative, leader, index, evidence),
         hanging_leader=leader if leader and lost.get(leader) is Loss.HANGING else None,
-        is_stalled=leading is not None and leading.replication is not None and leading.replication.is_stalled,
+        is_stalled=replication is not None and replication.is_stalled,
+        may_be_stalled=replication is not None and replication.may_be_stalled,
         has_conflict=has_conflict(cluster),
         has_lasting_conflict=has_lasting_conflict(cluster),
         expected=authoritative.agent_self.bootstrap_expect,
         agents=frozenset(view.agent for view in cluster),
         elected=_elected(cluster, index),
         oldest_evidence=max((view.health_age for view in cluster if view.is_healthy), default=None),
+        confirmed_at={
+            voter: _confirmed_at(index.views_of(voter), cluster)
+            for voter, found in evidence.items()
+            if is_proven_healthy(found, thresholds.trust_gossip)
+        },
     )
+
+
+def _confirmed_at(own_views: Sequence[View], cluster: Cluster) -> Instant | None:
+    """Return when a healthy voter last answered health; if it is not monitored, when one of its witnesses did."""
+    answers = [view.healthy_at for view in own_views or cluster if view.is_healthy and view.healthy_at]
+    return max(answers, key=lambda at: at.monotonic, default=None)
 
 
 def _healthy_leader(
@@ -255,6 +277,12 @@ REPAIR_EACH_SERVER = (
 
 quorum_verdict = partial(Verdict, Question.QUORUM)
 
+_MAY_BE_STALLED = quorum_verdict(
+    VerdictReason.INSUFFICIENT_EVIDENCE,
+    "Do not stop: the leader has had an entry for more than a second that too few voters acknowledge.",
+    "Ask again in a few seconds. If the reason persists, check the disk (df -h) and the log of each server.",
+)
+
 
 def quorum(server: View, state: QuorumState | None, thresholds: Thresholds) -> Verdict:
     """Return whether ``server`` may be stopped: its cluster has a leader and enough healthy voters without it."""
@@ -276,7 +304,24 @@ def _find_server_problem(server: View, state: QuorumState, thresholds: Threshold
     counts = state.would_lose(server, thresholds.trust_gossip)
     effect = "stopping this server would lose quorum" if counts else "too few voters are healthy already"
     is_cure = _is_hanging_leader(server, state)
-    return find_problem(state, effect, counts=counts, could_count=state.could_lose(server), is_cure=is_cure)
+    problem = find_problem(state, effect, counts=counts, could_count=state.could_lose(server), is_cure=is_cure)
+    return problem or _find_outdated_evidence(server, state)
+
+
+def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
+    """Return a no for a running voter in trouble, unless a quorum of others was confirmed after the trouble began."""
+    # The cause of the trouble may be the death of another voter, which its next poll will show.
+    began = server.trouble_since
+    if began is None or not any(server.is_view_of(voter) for voter in state.evidence):
+        return None
+    outdated = [voter for voter, at in state.confirmed_at.items() if at is None or at.since(began) < 0]
+    if len(state.confirmed_at) - len(outdated) >= state.count.quorum_size:
+        return None
+    message = (
+        "Do not stop: this server has just become unhealthy, perhaps because another one has failed "
+        f"(not confirmed since then: {_names(state, outdated)})."
+    )
+    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, "Ask again in a few seconds.")
 
 
 def _is_hanging_leader(server: View, state: QuorumState) -> bool:
@@ -307,16 +352,33 @@ def find_problem(
         remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader and not is_cure:
-        return quorum_verdict(VerdictReason.NO_LEADER, describe_voters(state, "no healthy leader is known"))
+        message = describe_voters(state, "no healthy leader is known")
+        return quorum_verdict(VerdictReason.NO_LEADER, message, _silent_voters_remedy(state))
     if is_safe(count.healthy, count.quorum_size, counts):
-        return None
+        return _MAY_BE_STALLED if state.may_be_stalled and not is_cure else None
     if is_safe(count.healthy + count.unknown, count.quorum_size, could_count):
-        sources = [source for evidence in state.evidence.values() for source in evidence]
-        is_alone = sources.count(EvidenceSource.DIRECT) <= 1 and EvidenceSource.AUTOPILOT not in sources
-        remedy = LIST_EVERY_SERVER if is_alone else ""
-        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), remedy)
+        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), _evidence_remedy(state))
     message = f"Do not stop: {describe_voters(state, effect)}"
     return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, _shortage_remedy(state))
+
+
+def _evidence_remedy(state: QuorumState) -> str:
+    """Return a specific remedy for too little evidence, or an empty text if the general one applies."""
+    sources = [source for evidence in state.evidence.values() for source in evidence]
+    is_alone = sources.count(EvidenceSource.DIRECT) <= 1 and EvidenceSource.AUTOPILOT not in sources
+    return LIST_EVERY_SERVER if is_alone else _silent_voters_remedy(state)
+
+
+def _silent_voters_remedy(state: QuorumState) -> str:
+    """Return the remedy for discovered voters that have never answered; an empty text if there are none."""
+    silent = [voter for voter, doubt in state.unknown.items() if doubt == NO_RESPONSE_YET]
+    if not silent:
+        return ""
+    return (
+        f"Stop no server. Check that Nomad runs on {_names(state, silent)} (systemctl status nomad), because gossip "
+        "needs up to a minute to notice a failure. If Nomad runs there, list the address of its HTTP API under agents "
+        "in --config.file."
+    )
 
 
 def _stalled_problem(state: QuorumState) -> Verdict:

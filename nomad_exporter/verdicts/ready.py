@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from functools import cache, partial
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.polling.attribution import OTHER_AGENT
 from nomad_exporter.polling.replication import Replication
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.live import poll_problem
@@ -48,6 +49,8 @@ _SHOWN_BY_SELF = {
 }
 """The problems of each role that Nomad's own health check does not show."""
 
+_HEARTBEAT_TTL = "client.heartbeat_ttl"
+
 _not_ready = partial(Verdict, Question.READY)
 
 
@@ -67,7 +70,16 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(agent_self.failure)}."
         not_checked = tuple(reason for role in sorted(snapshot.roles) for reason in _SHOWN_BY_SELF[role])
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=not_checked)
+    if agent_self.answer and _lacks_heartbeat_ttl(agent_self.answer):
+        message = "Ready by Nomad's own health check; the client does not report its heartbeat TTL."
+        return Verdict(Question.READY, VerdictReason.OK, message, not_checked=_SHOWN_BY_SELF[Role.CLIENT])
     return _ready(snapshot.roles)
+
+
+def _lacks_heartbeat_ttl(agent_self: AgentSelf) -> bool:
+    """Return whether a client leaves open if it is registered. A TTL of ``0s`` says that it is not."""
+    is_reported = _HEARTBEAT_TTL in agent_self.numbers or _HEARTBEAT_TTL in agent_self.null_paths
+    return Role.CLIENT in agent_self.roles and not is_reported
 
 
 @cache
@@ -101,6 +113,8 @@ def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Threshol
             return
     if state.last is None:
         yield _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
+    elif failure == OTHER_AGENT and snapshot.other_agent:
+        yield from identity_problems(Question.READY, snapshot)
     elif failure:
         yield poll_problem(Question.READY, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
     elif state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
@@ -109,13 +123,13 @@ def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Threshol
 
 
 def identity_problems(question: Question, snapshot: Snapshot) -> Iterator[Verdict]:
-    """Yield a verdict if several agents answer at the agent's address, or another one than the discovered server."""
-    member, answer = snapshot.agent.member, snapshot[SELF].answer
-    if member and (snapshot.roles == {Role.CLIENT} or (answer and answer.name != member)):
-        message = f"Another agent than the server {member} answers at {snapshot.agent.address}."
-        yield Verdict(
-            question, VerdictReason.SEVERAL_AGENTS, message, "List the server with its address in --config.file."
-        )
+    """Yield a verdict if several agents answer at the agent's address, or another one than the discovered agent."""
+    agent = snapshot.agent
+    # Health has no ID, but it shows the role.
+    has_other_role = agent.is_discovered and not agent.is_client and snapshot.roles == {Role.CLIENT}
+    if snapshot.other_agent or has_other_role:
+        message = f"Another agent than {agent.name} answers at {agent.address}."
+        yield Verdict(question, VerdictReason.SEVERAL_AGENTS, message, failure_remedy(OTHER_AGENT))
     if snapshot.identity.has_several:
         ids = format_list([agent_id[:SHORT_ID] for agent_id in reversed(snapshot.identity.ids)])
         message = f"Several agents answer at the agent's address (IDs {ids})."
@@ -141,7 +155,7 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
     state = snapshot[SELF]
     # With ACLs enabled, a client asks its servers to validate the token. Without a server, it hangs or returns 500.
     lacks_server = state.failure and (state.failure.reason is FailureReason.TIMEOUT or state.failure.status == 500)
-    if lacks_server and snapshot.roles == {Role.CLIENT}:
+    if lacks_server and snapshot.roles == {Role.CLIENT} and _validates_token(snapshot):
         failed = f"The client could not validate the exporter's token{in_brackets(state.failure)}"
         yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{failed}: it cannot reach a server.")
     elif state.last is None:
@@ -156,6 +170,14 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
         )
         message = f"No valid response from /v1/agent/self {since}{in_brackets(state.failure)}{restart}."
         yield poll_problem(Question.READY, snapshot, state.failure, message)
+
+
+def _validates_token(client: Snapshot) -> bool:
+    """Return whether the exporter sends a token to a client, and nothing shows that the client has ACLs off."""
+    credentials = client.agent.credentials
+    has_token = credentials.token is not None or credentials.token_file is not None
+    answer = client[SELF].answer
+    return has_token and (answer is None or answer.acl_enabled is not False)
 
 
 def _is_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
@@ -222,12 +244,13 @@ def apply_lag(agent_self: AgentSelf) -> int | None:
 
 
 def _client_problems(agent_self: AgentSelf, thresholds: Thresholds) -> Iterator[Verdict]:
-    ttl, heartbeat = agent_self.numbers.get("client.heartbeat_ttl"), agent_self.numbers.get("client.last_heartbeat")
+    ttl = agent_self.numbers.get(_HEARTBEAT_TTL)
+    heartbeat = agent_self.numbers.get("client.last_heartbeat")
     grace = thresholds.heartbeat_grace
-    if ttl is None:
+    if _HEARTBEAT_TTL in agent_self.null_paths:
         yield _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
     # Both numbers are from one answer, and the answer's age is not added: a client sends its heartbeat as the TTL ends.
-    elif heartbeat is not None and heartbeat > ttl + grace:
+    elif ttl is not None and heartbeat is not None and heartbeat > ttl + grace:
         limits = f"TTL {humanize(ttl)}, grace {humanize(grace)}"
         message = f"The client's last heartbeat was {humanize(heartbeat)} ago ({limits})."
         yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)

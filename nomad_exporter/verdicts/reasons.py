@@ -117,8 +117,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
-        "Different agents answer at the agent's address, as behind a load balancer or a DNS name of several agents: "
-        "the ID of an earlier agent has returned. The answers are not from one agent, so they cannot be evaluated.",
+        "It is not clear which agent the answers are about. Different agents answer at the agent's address in turn, as "
+        "behind a load balancer. Or another agent answers at the address of a discovered one. Or, for quorum, a client "
+        "has the name of a server.",
         "Check what the agent's address refers to. Then set the address of one agent, not of a load balancer, and list "
         "every other agent with an address of its own. The reason ends with a reload that changes the address, or "
         f"after {RECOVERY_ANSWERS} answers to self in a row from one agent.",

@@ -10,6 +10,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import (
     AgentSelf,
     Autopilot,
@@ -63,14 +64,12 @@ class View:
     """When an answer to ``self`` first repeated the leader and the voters; None if the newest one changed them."""
     down_at: Instant | None
     """When the server, or a gateway in its place, last refused a connection."""
-
-    @property
-    def configuration(self) -> tuple[RaftServer, ...]:
-        return self.agent_self.configuration or ()
+    trouble_since: Instant | None = None
+    """Since when the server is not healthy although its process may run; None if it is healthy, or refuses polls."""
 
     @cached_property
     def voters(self) -> tuple[RaftServer, ...]:
-        return tuple(server for server in self.configuration if server.suffrage == "Voter")
+        return self.agent_self.voters
 
     @cached_property
     def voter_keys(self) -> frozenset[ServerKey]:
@@ -123,6 +122,35 @@ class View:
         )
 
 
+@dataclass(frozen=True, slots=True)
+class UnseenServer:
+    """A monitored server without a view, whose identity is known from discovery."""
+
+    agent: str
+    keys: tuple[ServerKey, ...]
+    """What can identify the server in a Raft configuration."""
+    is_unresponsive: bool
+    is_alive_in_gossip: bool
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the server is gone. Its address may be a wrong guess, so gossip must agree with the polls."""
+        return self.is_unresponsive and not self.is_alive_in_gossip
+
+
+def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
+    """Return what discovery knows of an agent without a view; None unless discovery knows it as a server."""
+    registration = snapshot.agent.registration
+    if registration is None or registration.role is not Role.SERVER or not snapshot.may_be_server:
+        return None
+    return UnseenServer(
+        agent=snapshot.agent.name,
+        keys=registration.server_keys,
+        is_unresponsive=is_unresponsive(snapshot),
+        is_alive_in_gossip=registration.is_alive_in_gossip,
+    )
+
+
 def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool | None:
     """Return whether a server stores and applies what its ``leader`` commits; None if that is not known.
 
@@ -148,13 +176,12 @@ def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool 
 def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View | None:
     """Build the view of an agent.
 
-    Return None if the agent is not a server, has never answered self, or is not the only agent at its address. An agent
-    that is configured as a client is not a server, whatever it reports.
+    Return None if the agent does not count as a server, has never answered self, or is not the only agent at its
+    address.
     """
-    agent_self, answered_at = snapshot[SELF].answer, snapshot[SELF].answered
-    if agent_self is None or answered_at is None or Role.SERVER not in agent_self.roles:
-        return None
-    if snapshot.agent.is_client:
+    agent_self = snapshot.server_answer
+    answered_at = snapshot[SELF].answered
+    if agent_self is None or answered_at is None:
         return None
     if snapshot.identity.has_several:  # The health may be that of one server, and the ID that of another.
         return None
@@ -175,11 +202,22 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         healthy_at=snapshot[HEALTH].answered,
         stable_since=snapshot.stable_since,
         down_at=snapshot.history.down,
+        trouble_since=_trouble_since(snapshot, now, thresholds),
     )
 
 
+def _trouble_since(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Instant | None:
+    failure = snapshot[HEALTH].failure
+    is_dead = failure is not None and failure.reason is FailureReason.REFUSED
+    if is_dead or is_healthy(snapshot, now, thresholds):
+        return None
+    return snapshot.unhealthy_since or snapshot.last_poll_ended
+
+
 def is_unresponsive(snapshot: Snapshot) -> bool:
-    """Return whether the newest poll of the agent itself had no response, not even an error."""
+    """Return whether the agent itself did not respond to its newest poll, not even with an error."""
+    if snapshot.other_agent:
+        return True
     # A failure such as an unknown host name proves nothing about the agent.
     failure = snapshot[HEALTH].failure
     return bool(failure and failure.counts_as_lost_voter) or _is_unresponsive_since_health(snapshot)

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.discovery.fleet import find_gap
+from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.fleet import describe, find_gap
+from nomad_exporter.discovery.gaps import describe, find_gap
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import FleetState

@@ -10,7 +10,7 @@ from functools import partial
 from urllib.parse import quote
 
 from nomad_exporter.clock import Clock, Instant
-from nomad_exporter.discovery.fleet import find_gap
+from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response, text
 from nomad_exporter.server.lanes import Lane
 from nomad_exporter.verdicts.reasons import Question

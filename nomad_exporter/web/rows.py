@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure
+from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
@@ -179,7 +179,7 @@ def find_problems(evaluation: Evaluation) -> tuple[Explanation, ...]:
     for failure, sources in failures.items():
         if VerdictReason.UNRESPONSIVE not in problems or poll_reason(failure) is _POLL_ERROR:
             message = f"Poll of {', '.join(sources)} failed ({failure.detail})."
-            remedy = FAILURE_REASONS[failure.reason].remedy
+            remedy = failure_remedy(failure)
             problems.setdefault(failure.reason, Explanation(str(failure.reason), message, remedy))
     return tuple(problems.values())
 

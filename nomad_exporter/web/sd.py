@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.discovery.fleet import find_gap
+from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.discovery.targets import target_address, target_group, target_role
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import JSON, HTTPError, Request, Response

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
-from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.fleet import node_names, whole_fleet, without_duplicates
 from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.round import Round
+from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -64,17 +64,19 @@ class Watcher:
             pass_time(self.cluster, INTERVAL)
             self.poll()
             polled = [entry.snapshot for entry in self.store.entries()]
-            means = Round(
+            context = RoundContext(
                 connect=lambda agent: nullcontext(self.wire(agent)),
                 clock=self.now,
                 timeout=4.0,
                 deadline=self.now() + INTERVAL,
+                listed=self.listed,
                 polled=polled,
                 max_age=INTERVAL,
             )
-            self.discovery = refresh(self.discovery, means)
+            self.discovery = refresh(self.discovery, context)
             self.shown = without_duplicates(self.discovery, self.listed, polled)
             self.store.replace(whole_fleet(self.listed, [self.shown]))
+            self.store.name_nodes(node_names([self.shown]))
             self.poll()
         return self
 

@@ -163,6 +163,12 @@ def cut_off(snapshot: Snapshot) -> Snapshot:
     return after_poll(snapshot, HEALTH, Health(plain, stale, leader_reachable=False))
 
 
+def confirmed(fleet: Fleet, *names: str) -> dict[str, Snapshot]:
+    """Return the fleet after the named servers have answered health once more, as healthy."""
+    healthy = health({Role.SERVER: HEALTHY})
+    return {**fleet, **{name: after_poll(fleet[name], HEALTH, healthy) for name in names}}
+
+
 def shared(snapshot: Snapshot) -> Snapshot:
     """Return the snapshot after another server has answered self at the same address, and then this one again."""
     own = snapshot[SELF].answer

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from nomad_exporter.metrics.family import Family, Header, Lifetime, Samples, counts, info, one, states
 from nomad_exporter.nomad import stats
+from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import RAFT_STATES, SUFFRAGES, AgentSelf, Role
 from nomad_exporter.nomad.stats import Kind, Number, Stat
 
@@ -89,15 +90,23 @@ def _text_info(*paths: str) -> Callable[[AgentSelf], Samples]:
     return lambda answer: info(*(answer.texts.get(path, "") for path in paths))
 
 
+INFO: Family[AgentSelf] = Family(
+    PREFIX + "info",
+    "Identity of the agent; member is the gossip name of a server or the node name of a client.",
+    "self: member, config",
+    _info,
+    ("member", "nomad_region", "datacenter", "version", "role"),
+    lifetime=Lifetime.CONFIGURED,
+)
+
+
+def registered_info(registration: Registration, region: str) -> Samples:
+    """Return the sample of ``INFO`` for a discovered agent that has not answered yet."""
+    return info(registration.name, region, registration.datacenter, registration.version, registration.role)
+
+
 FAMILIES: tuple[Family[AgentSelf], ...] = (
-    Family(
-        PREFIX + "info",
-        "Identity of the agent; member is the gossip name of a server or the node name of a client.",
-        "self: member, config",
-        _info,
-        ("member", "nomad_region", "datacenter", "version", "role"),
-        lifetime=Lifetime.CONFIGURED,
-    ),
+    INFO,
     _gauge("acl_enabled", "Whether ACLs are enabled.", "config.ACL.Enabled", lambda a: _bool(a.acl_enabled)),
     _gauge("tls_http", "Whether the agent serves HTTPS.", "config.TLSConfig.EnableHTTP", lambda a: _bool(a.tls_http)),
     _gauge(

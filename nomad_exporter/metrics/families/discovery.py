@@ -39,6 +39,12 @@ def _agents(region: Region) -> Samples:
     return [((state,), number) for state, number in zip(DISCOVERED_STATES, numbers, strict=True)]
 
 
+def _answering_seeds(discovery: Discovery) -> Samples:
+    has_asked = bool(discovery.seed_infos or discovery.failed_seeds)
+    regions = discovery.regions if has_asked else ()
+    return [((discovery.cluster, region), discovery.count_answering_seeds(region)) for region in regions]
+
+
 DISCOVERY: tuple[Family[Discovery], ...] = (
     _of_regions(
         "failing",
@@ -50,6 +56,13 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
         "last_success_timestamp_seconds",
         "Time of the last successful discovery; absent before the first.",
         lambda region: one(region.succeeded.wall if region.succeeded else None),
+    ),
+    Family(
+        "nomad_exporter_discovery_answering_seeds",
+        "Seeds that answered for this region in the last discovery; a start needs at least one.",
+        "discovery",
+        _answering_seeds,
+        ("nomad_cluster", "nomad_region"),
     ),
     _of_regions("agents", "Discovered agents by what the exporter does with them.", _agents, "state"),
     _of_regions(

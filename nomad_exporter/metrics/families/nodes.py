@@ -1,4 +1,7 @@
-"""Families about the nodes of a region, as its servers know them. Their label ``agent`` is the name of the node."""
+"""Families about the nodes of a region, as its servers know them.
+
+Their label ``agent`` is the name of the node's discovered agent, or else the name of the node.
+"""
 
 from __future__ import annotations
 
@@ -59,5 +62,12 @@ NODES: tuple[Family[NodeInRegion], ...] = (
         "ID, Address, Datacenter, NodePool, NodeClass, Version",
         lambda node: info(*info_labels(node)),
         ("node_id", "address", "datacenter", "node_pool", "node_class", "version"),
+    ),
+    _of_node(
+        "name_info",
+        "Own name of the node, in member; absent if the label agent is that name.",
+        "Name",
+        lambda node: info(node.own_name),
+        ("member",),
     ),
 )

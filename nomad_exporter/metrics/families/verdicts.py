@@ -169,7 +169,9 @@ def _of_quorum(value: Callable[[QuorumState], Number | None]) -> Callable[[Clust
 
 
 def _has_leader(cluster: ClusterState) -> Samples:
-    return () if cluster.servers is None else [((), int(cluster.has_leader))]
+    if cluster.servers is None or cluster.is_out_of_reach:
+        return ()
+    return one(int(cluster.has_leader))
 
 
 def _leader_info(cluster: ClusterState) -> Samples:

@@ -41,11 +41,28 @@ class Node:
     create_index: int = 0
     """An index of the Raft log, as is ``modify_index``."""
     modify_index: int = 0
+    own_name: str = ""
+    """The name that the node has registered, if ``name`` is another one."""
 
     @property
     def is_lost(self) -> bool:
         """Whether the node is down and eligible: nobody drained it before."""
         return self.status == DOWN and bool(self.eligible)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeNames:
+    """The labels ``agent`` that discovery has given out in a region, so that a node has the name of its agent."""
+
+    by_id: Mapping[str, str] = field(default_factory=dict)
+    reserved: frozenset[str] = frozenset()
+    """The names of the servers, which no other node may have."""
+    suffix: str = ""
+    """What ends the name of every other node: the region, if the cluster has several."""
+
+
+OWN_NAMES = NodeNames()
+"""The names without discovery: each node has its own name, as far as that is unique."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -61,11 +78,16 @@ class Nodes:
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
     has_leader: bool = True
+    names: NodeNames = OWN_NAMES
+
+    def with_names(self, names: NodeNames) -> Nodes:
+        """Return the answer whose ``current`` nodes have these names; the same object if they have them already."""
+        return self if names is self.names or names == self.names else replace(self, names=names)
 
     @cached_property
     def current(self) -> tuple[Node, ...]:
         """The nodes that were not replaced, sorted by name. Each has a name of its own."""
-        return tuple(sorted(_name_uniquely(_without_replaced(self.listed)), key=lambda node: node.name))
+        return tuple(sorted(_name_uniquely(_without_replaced(self.listed), self.names), key=lambda node: node.name))
 
     @cached_property
     def counts(self) -> Mapping[tuple[str, bool], int]:
@@ -96,15 +118,20 @@ def _without_replaced(nodes: Collection[Node]) -> list[Node]:
     ]
 
 
-def _name_uniquely(nodes: Iterable[Node]) -> Iterable[Node]:
-    """Yield the nodes, the oldest first; one whose name is taken has a part of its ID, or the whole ID, in its name."""
-    taken: set[str] = set()
+def _name_uniquely(nodes: Iterable[Node], names: NodeNames) -> Iterable[Node]:
+    """Yield each node with its name from ``names``, or else with a name that is still free.
+
+    The oldest node chooses first. A node whose own name is taken has a part of its ID, or the whole ID, in its name.
+    """
+    taken = {*names.reserved, *names.by_id.values()}
     for node in sorted(nodes, key=lambda node: (node.create_index, node.id)):
-        names = possible_names(node.name, node.id)
-        name = next((name for name in names if name not in taken), None)
+        name = names.by_id.get(node.id)
+        if name is None:
+            choices = (choice + names.suffix for choice in possible_names(node.name, node.id))
+            name = next((choice for choice in choices if choice not in taken), None)
         if name:  # Only a node that imitates the names of others has none.
             taken.add(name)
-            yield node if name == node.name else replace(node, name=name)
+            yield node if name == node.name else replace(node, name=name, own_name=node.name)
 
 
 def possible_names(name: str, node_id: str) -> tuple[str, ...]:

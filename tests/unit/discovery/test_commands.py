@@ -138,7 +138,7 @@ def test_exporter_follows_the_cluster_and_reads_its_file_only_at_a_reload(load, 
     narrower = load(*flags, "--nomad.discover-allow=127.0.1.0/30")
     exporter = Exporter(load(*flags), lambda: narrower)
     watcher.tamper = lambda *_: Reply(403, b"Permission denied")
-    with recorded_log("nomad_exporter.discovery.discoverer") as records:
+    with recorded_log("nomad_exporter.discovery.log") as records:
         exporter.start()
         try:
             eventually(lambda: records)

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from nomad_exporter.discovery.refresh import refresh
-from nomad_exporter.discovery.round import Round
+from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -219,8 +219,8 @@ def test_seed_that_hangs_leaves_time_for_the_next():
     def connect(agent):
         return nullcontext(SimpleNamespace(get=hang) if agent == seed().agent else watcher.wire(agent))
 
-    means = Round(connect=connect, clock=watcher.now, timeout=4.0, deadline=watcher.now() + 2.0)
-    assert refresh(watcher.discovery, means).is_current
+    context = RoundContext(connect=connect, clock=watcher.now, timeout=4.0, deadline=watcher.now() + 2.0)
+    assert refresh(watcher.discovery, context).is_current
 
 
 @pytest.mark.parametrize(("name", "host"), [("c1", "127.0.9.9"), ("mine", "127.0.1.101")])

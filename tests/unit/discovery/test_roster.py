@@ -7,14 +7,17 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.discovery.inventory import Clients, Inventory
-from nomad_exporter.discovery.origin import Origin
+from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.roster import LOST_SECONDS, SUCCESSION_SECONDS, next_roster
+from nomad_exporter.discovery.seeds import SeedInfo
+from nomad_exporter.discovery.servers import Server, Servers
+from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails
 from nomad_exporter.nomad.sources.nodes import Node
 from tests.support.discovery import seed
 
-ORIGIN = Origin(seed(), "global", seed().agent.address, -1)
+SEED = SeedInfo(seed(), "global", seed().agent.address, -1)
 
 
 def node(name, number, status="ready", **fields):
@@ -23,7 +26,8 @@ def node(name, number, status="ready", **fields):
 
 
 def server(name, number, status="alive"):
-    return Member(f"{name}.global", status, address=f"10.0.0.{number}:4647", expect="1")
+    member = Member(f"{name}.global", status, address=f"10.0.0.{number}:4647", expect="1")
+    return Server(member, Address("http", f"10.0.0.{number}", 4646))
 
 
 def after(*steps, has_leader=True):
@@ -33,9 +37,10 @@ def after(*steps, has_leader=True):
         if isinstance(step, float):
             now = step
             continue
-        nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Member))
+        nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Server))
         clients = Clients(nodes, frozenset(each.id for each in nodes), details=dict.fromkeys(nodes, NodeDetails()))
-        roster = next_roster(roster, Inventory(servers, clients, has_leader), ORIGIN, (), now)
+        inventory = Inventory(Servers({each.member.name: each for each in servers}), clients, has_leader)
+        roster = next_roster(roster, inventory, SEED, Presence(), now)
     return {found.name: found.address and int(found.address.host[-1]) for found in roster.values()}
 
 

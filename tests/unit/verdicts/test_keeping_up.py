@@ -180,7 +180,21 @@ def test_leader_that_commits_nothing_has_lost_its_quorum() -> None:
 
 
 def test_entry_that_is_being_committed_is_no_loss() -> None:
-    assert with_stalled_leader(5).safe() == ALL
+    assert with_stalled_leader(0.5).safe() == ALL
+
+
+def test_entry_that_waits_for_seconds_is_no_loss_yet_but_permits_no_stop() -> None:
+    assert set(with_stalled_leader(5).reasons(Question.QUORUM).values()) == {VerdictReason.INSUFFICIENT_EVIDENCE}
+
+
+def test_leader_with_a_pending_entry_is_polled_once_more_but_not_again_and_again() -> None:
+    timeline = Timeline()
+    timeline.poll_all(0, 2)
+    timeline.poll(1, 15, 2, last_log_index=3)
+    assert timeline.behind(1) == ["s1"]
+
+    timeline.poll(1, 16, 3, last_log_index=4)
+    assert "s1" not in timeline.behind(1)
 
 
 # A leader that is not monitored.

@@ -28,6 +28,7 @@ from tests.support.fleets import (
     after_poll,
     autopilot,
     cluster,
+    confirmed,
     cut_off,
     dead,
     evaluate_fleet,
@@ -422,7 +423,7 @@ def test_candidate_is_unhealthy_and_does_not_affect_the_leader() -> None:
     candidate = self_answer(3, raft(1, 2, 3), leader=None, texts={"raft.state": "Candidate", "nomad.leader_addr": ""})
     fleet["s3"] = leaderless(after_poll(fleet["s3"], SELF, candidate))
 
-    assert reasons(fleet) == {
+    assert reasons(confirmed(fleet, "s1", "s2")) == {
         "s1": VerdictReason.WOULD_LOSE_QUORUM,
         "s2": VerdictReason.WOULD_LOSE_QUORUM,
         "s3": VerdictReason.OK,
@@ -437,7 +438,7 @@ def test_isolated_server_with_its_old_leader_is_unhealthy() -> None:
         fleet[f"s{number}"] = after_poll(fleet[f"s{number}"], SELF, answer)
     fleet["s3"] = cut_off(fleet["s3"])
 
-    assert reasons(fleet) == {
+    assert reasons(confirmed(fleet, "s1", "s2")) == {
         "s1": VerdictReason.WOULD_LOSE_QUORUM,
         "s2": VerdictReason.WOULD_LOSE_QUORUM,
         "s3": VerdictReason.OK,
@@ -702,14 +703,14 @@ def test_one_failed_health_poll_makes_voter_unhealthy(failed: FailureReason) -> 
     fleet = cluster(3)
     fleet["s3"] = after_poll(fleet["s3"], HEALTH, Failure(failed, "any detail"))
 
-    assert safe(fleet) == {"s3"}
+    assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
 
 
 @pytest.mark.parametrize("source", [SELF, MEMBERS])
 def test_unresponsive_poll_makes_voter_unhealthy_for_a_while(source: Source[Any]) -> None:
     fleet = cluster(3)
     fleet["s3"] = after_poll(fleet["s3"], source, TIMED_OUT, 0.5)
-    assert safe(fleet) == {"s3"}
+    assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
 
     fleet["s3"] = after_poll(fleet["s3"], HEALTH, fleet["s1"][HEALTH].answer)
     assert safe(fleet) == {"s1", "s2", "s3"}
@@ -819,7 +820,7 @@ def test_view_of_unhealthy_server_is_no_conflict() -> None:
     fleet = conflicting_views(3)
     fleet["s3"] = cut_off(fleet["s3"])
 
-    assert reasons(fleet) == {
+    assert reasons(confirmed(fleet, "s1", "s2")) == {
         "s1": VerdictReason.WOULD_LOSE_QUORUM,
         "s2": VerdictReason.WOULD_LOSE_QUORUM,
         "s3": VerdictReason.OK,

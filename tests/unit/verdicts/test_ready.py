@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.nomad.agent import Credentials, Secret
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
@@ -173,6 +174,10 @@ def test_agent_without_a_self_answer_is_not_ready() -> None:
     assert verdict.message == f"No valid response from /v1/agent/self yet ({DENIED})."
 
 
+def with_token(snapshot: Snapshot) -> Snapshot:
+    return structs.replace(snapshot, agent=replace(snapshot.agent, credentials=Credentials(Secret("token"))))
+
+
 def test_self_answer_expires_without_a_failed_poll() -> None:
     assert verdict_on(after_poll(without(SERVER, SELF), SELF, SERVER[SELF].answer, ago=46)) == Verdict(
         Question.READY, VerdictReason.POLL_ERROR, "No valid response from /v1/agent/self for 46s."
@@ -180,9 +185,15 @@ def test_self_answer_expires_without_a_failed_poll() -> None:
 
 
 @pytest.mark.parametrize("failure", [TIMED_OUT, ERROR], ids=str)
+@pytest.mark.parametrize("before", [CLIENT, with_token(client(acl_enabled=False))], ids=["no token", "ACLs off"])
+def test_client_validates_no_token_unless_there_is_one(before: Snapshot, failure: Failure) -> None:
+    assert verdict_on(after_poll(before, SELF, failure)).ok
+
+
+@pytest.mark.parametrize("failure", [TIMED_OUT, ERROR], ids=str)
 @pytest.mark.parametrize("before", [CLIENT, without(CLIENT, SELF)], ids=["self answered before", "self never answered"])
 def test_client_that_cannot_validate_token_reaches_no_server(before: Snapshot, failure: Failure) -> None:
-    verdict = verdict_on(after_poll(before, SELF, failure))
+    verdict = verdict_on(after_poll(with_token(before), SELF, failure))
 
     assert (verdict.ok, verdict.reason) == (False, VerdictReason.SERVERS_UNREACHABLE)
     cause = failure.detail if failure is TIMED_OUT else str(failure)
@@ -422,8 +433,15 @@ def test_age_of_the_answer_is_not_added_to_heartbeat() -> None:
     assert verdict_on(old).ok
 
 
-def test_client_without_ttl_is_not_registered() -> None:
+def test_client_that_does_not_report_its_ttl_is_not_known_to_be_unregistered() -> None:
     verdict = verdict_on(client_with(0.2, ttl=None))
+
+    assert verdict.ok
+    assert VerdictReason.NOT_REGISTERED in verdict.not_checked
+
+
+def test_client_with_a_ttl_of_zero_is_not_registered() -> None:
+    verdict = verdict_on(client(numbers={"client.last_heartbeat": 0.2}, null_paths=frozenset({"client.heartbeat_ttl"})))
 
     assert (verdict.ok, verdict.reason) == (False, VerdictReason.NOT_REGISTERED)
 

@@ -54,7 +54,7 @@ def test_view_of_healthy_server() -> None:
 def test_nonvoter_is_in_the_configuration_only() -> None:
     view = view_of(polled_server(1, self_answer(1, raft(1, nonvoters=[2])), gossip(1, 2)))
 
-    assert view.configuration == raft(1, nonvoters=[2])
+    assert view.agent_self.configuration == raft(1, nonvoters=[2])
     assert view.voters == raft(1)
 
 

@@ -1,0 +1,88 @@
+"""Gaps: what discovery has not delivered, as verdicts for probes and as sentences for people."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+
+from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.trust import REFUSALS
+from nomad_exporter.nomad.agent import Credentials
+from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict, format_list, in_brackets
+
+NO_SEED_REMEDY = (
+    "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
+    "exporter before you have started the seed or corrected its address."
+)
+
+PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the network path can read the credentials."
+
+
+def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
+    """Return why a question cannot be answered for these clusters, or for their agents with these ``names``."""
+    return next((gap for discovery in discoveries for gap in _gaps(question, discovery, names)), None)
+
+
+def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> Iterator[Verdict]:
+    def gap(message: str, remedy: str) -> Verdict:
+        return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
+
+    for region in discovery.regions.values():
+        failure = region.inventory.failure
+        needs_clients = question is not Question.QUORUM
+        if not region.inventory.servers.by_name or (needs_clients and not region.succeeded):
+            message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
+            yield gap(message, failure_remedy(failure))
+        elif not names and region.has_only_refused_servers:
+            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
+    if names:
+        for agent, refusal in discovery.refused:
+            if agent.name in names:
+                yield gap(f"The agent {agent.name} of {discovery.cluster} is refused.", REFUSALS[refusal])
+
+
+def describe(discovery: Discovery) -> Iterator[str]:
+    """Yield what people must know about a discovery: that it fails, that seeds fail, and which agents it refuses."""
+    if failure := discovery.failure:
+        yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
+    else:
+        yield from _describe_seeds(discovery)
+    yield from _describe_refusals(discovery)
+
+
+def _describe_seeds(discovery: Discovery) -> Iterator[str]:
+    for region in discovery.regions_without_seed:
+        failure = discovery.failed_seeds[discovery.seeds_of(region)[0].address]
+        yield f"No seed of {discovery.cluster}/{region} answers{in_brackets(failure)}. {NO_SEED_REMEDY}"
+    for address, failure in discovery.failed_seeds.items():
+        # Report a seed that never answered: it may be the only seed of its region.
+        if address not in discovery.seed_infos:
+            yield f"A seed of {discovery.cluster} has never answered{in_brackets(failure)}."
+
+
+def _describe_refusals(discovery: Discovery) -> Iterator[str]:
+    """Yield a line for each reason of a refusal, with the first agents that are refused for it."""
+    refused = discovery.refused
+    for refusal, remedy in REFUSALS.items():
+        agents = [agent for agent, reason in refused if reason is refusal]
+        names = [f"{agent.name} at {agent.address}" if agent.address else agent.name for agent in agents]
+        if names:
+            yield f"Refused in {discovery.cluster} ({refusal}): {format_list(names)}. {remedy}"
+
+
+def agents_with_exposed_credentials(discovery: Discovery) -> list[str]:
+    """Return the names of the agents that get credentials over plain HTTP although the seed's address hides that.
+
+    The seed is then an https load balancer, or an agent on this machine. For any other seed with plain HTTP, the
+    configuration has already warned.
+    """
+    seeds = [seed.agent.address for seed in discovery.seeds]
+    has_https_seed = any(address.scheme == "https" for address in seeds)
+    has_only_local_seeds = all(address.is_local for address in seeds)
+    return [
+        agent.name
+        for agent in discovery.agents
+        if agent.address.scheme == "http" and agent.credentials != Credentials()
+        if has_https_seed or (has_only_local_seeds and not agent.address.is_local)
+    ]

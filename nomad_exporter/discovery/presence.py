@@ -1,0 +1,63 @@
+"""Presence: what the exporter's own polls show about the discovered agents, whatever the servers say of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from nomad_exporter.nomad.agent import Address
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.verdicts.view import is_unresponsive
+
+
+@dataclass(frozen=True, slots=True)
+class Presence:
+    """Who answers at the addresses that are polled."""
+
+    answering: Mapping[Address, str] = field(default_factory=dict)
+    """The ID of the discovered agent that still answers at each address."""
+    other_nodes: Mapping[Address, str] = field(default_factory=dict)
+    """The node ID that answers at an address in place of the discovered agent."""
+    silent: frozenset[Address] = frozenset()
+    """The addresses at which the monitored agent does not respond."""
+
+    def is_answering(self, agent_id: str, address: Address | None) -> bool:
+        """Return whether the agent with this Raft ID or node ID answers at an address."""
+        return address is not None and agent_id in (self.answering.get(address), self.other_nodes.get(address))
+
+
+def find_presence(polled: Iterable[Snapshot]) -> Presence:
+    """Return what the newest polls show."""
+    answering = {}
+    other_nodes = {}
+    silent = set()
+    for snapshot in polled:
+        address = snapshot.agent.address
+        if is_unresponsive(snapshot):
+            silent.add(address)
+        if not snapshot.agent.is_discovered or not _responds(snapshot):
+            continue
+        if snapshot.other_agent:
+            other_nodes[address] = snapshot.other_agent.node_id
+        elif not _may_be_stranger(snapshot):
+            answering[address] = snapshot.agent.id
+    return Presence(answering, other_nodes, frozenset(silent))
+
+
+def _responds(snapshot: Snapshot) -> bool:
+    """Return whether a Nomad agent responds at the address. One poll that times out does not change that."""
+    health = snapshot[HEALTH]
+    if health.failure is None:
+        return health.answer is not None
+    if health.failure.reason is FailureReason.TIMEOUT:
+        return health.answer is not None and snapshot.consecutive_failures <= 1
+    return health.failure.reason is FailureReason.OTHER_AGENT
+
+
+def _may_be_stranger(snapshot: Snapshot) -> bool:
+    """Return whether a new process at the address rejects the token, as an agent of another cluster would."""
+    agent_self = snapshot[SELF]
+    is_rejected = agent_self.failure is not None and agent_self.failure.reason is FailureReason.UNAUTHORIZED
+    return is_rejected and (agent_self.answer is None or snapshot.history.may_have_restarted)

@@ -1,0 +1,117 @@
+"""The quorum verdict about a client: no quorum depends on it, but its name may also be that of a server.
+
+A server and a client on one machine both have the machine's name. Whoever asks about that name before a restart must
+not get the yes of the client.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
+from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.polling.snapshot import Snapshot
+from nomad_exporter.verdicts.quorum import quorum_verdict
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict, format_list
+
+
+@dataclass(frozen=True, slots=True)
+class KnownServers:
+    """What the monitored servers of one cluster have reported about the names of servers, however long ago."""
+
+    gossip_names: frozenset[str] = frozenset()
+    """The names in gossip, such as ``s1.global``."""
+    unnamed_voters: Mapping[str, list[str]] = field(default_factory=dict)
+    """The addresses of the voters whose names are not known, by region."""
+
+
+NO_KNOWN_SERVERS = KnownServers()
+
+
+def find_known_servers(fleet: Iterable[Snapshot]) -> Mapping[str, KnownServers]:
+    """Return the known servers by the name of their cluster."""
+    by_cluster: dict[str, list[Snapshot]] = defaultdict(list)
+    for snapshot in fleet:
+        if snapshot.may_be_server:
+            by_cluster[snapshot.agent.cluster].append(snapshot)
+    return {cluster: _known_servers(servers) for cluster, servers in by_cluster.items()}
+
+
+def _known_servers(servers: Iterable[Snapshot]) -> KnownServers:
+    names: set[str] = set()
+    named: set[ServerKey] = set()
+    voters: dict[ServerKey, tuple[str, str]] = {}
+    for snapshot in servers:
+        if registration := snapshot.agent.registration:
+            names.add(registration.name)
+            named.update(registration.server_keys)
+        for member in _reported_members(snapshot):
+            names.add(member.name)
+            named.update(member_keys(member))
+        if answer := snapshot.server_answer:
+            voters |= {server_key(voter): (answer.region, voter.address) for voter in answer.voters}
+    unnamed: dict[str, list[str]] = {}
+    for region, address in sorted(voters[key] for key in voters.keys() - named):
+        unnamed.setdefault(region, []).append(address)
+    return KnownServers(frozenset(names), unnamed)
+
+
+def _reported_members(snapshot: Snapshot) -> list[Member]:
+    """Return the members in the newest gossip of a server, and the server itself."""
+    gossip = snapshot[MEMBERS].answer
+    members = list(gossip.members) if gossip else []
+    answer = snapshot.server_answer
+    if answer and answer.member:
+        members.append(answer.member)
+    return members
+
+
+_NOT_A_VOTER = quorum_verdict(
+    VerdictReason.NOT_A_VOTER,
+    "Safe to stop: the agent is a client, and no quorum depends on it.",
+)
+
+_ASK_ABOUT_THE_SERVER = (
+    "Before you stop the server, ask an exporter or a check whose agent of this name is the server's HTTP API. To ask "
+    "about the client, give it another name. If the server is gone for good, remove it from gossip (nomad server "
+    "force-leave -prune NAME)."
+)
+
+_IDENTIFY_THE_VOTERS = (
+    "Compare nomad operator raft list-peers with nomad server members. Start a voter that is missing in gossip, or "
+    "remove it from Raft if it is gone for good. If both lists agree, check why polls of members fail."
+)
+
+
+def client_quorum(client: Snapshot, servers: KnownServers) -> Verdict:
+    """Return whether a client may be stopped: yes, unless its name is or may be that of a server of its region."""
+    name = client.agent.name
+    region = client.known_region
+    if _has_server_name(client, servers):
+        message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
+        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, _ASK_ABOUT_THE_SERVER)
+    unnamed = [
+        address for of, addresses in servers.unnamed_voters.items() if region in ("", of) for address in addresses
+    ]
+    if unnamed:
+        message = (
+            f"Do not stop: a client answers under the name {name}, but a voter whose name is not known may have this "
+            f"name, too ({format_list(unnamed)})."
+        )
+        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, _IDENTIFY_THE_VOTERS)
+    return _NOT_A_VOTER
+
+
+def _has_server_name(client: Snapshot, servers: KnownServers) -> bool:
+    name = client.agent.name
+    registration = client.agent.registration
+    if registration and registration.role is Role.SERVER:
+        return True
+    if name in servers.gossip_names:
+        return True
+    if region := client.known_region:
+        return f"{name}.{region}" in servers.gossip_names
+    return any(known.startswith(f"{name}.") for known in servers.gossip_names)
