@@ -81,8 +81,6 @@ class File:
     """None if the file lists no agents."""
     seeds: tuple[AgentEntries, ...] | None = None
     """The entries of ``discover``; None if there are none."""
-    has_discover: bool = False
-    """Whether the file has the key ``discover``, even with an empty list."""
     warnings: tuple[str, ...] = ()
     """About former names of keys."""
 
@@ -92,8 +90,6 @@ class File:
         keys = {SETTINGS[field].section for field in self.settings}
         if self.agents or self.seeds:
             keys.add("agents")
-        if self.has_discover:
-            keys.add(DISCOVER)
         return frozenset(keys)
 
 
@@ -115,7 +111,7 @@ def read(path: Path | None) -> File:
     for key in ("agents", DISCOVER):
         if key in top and not (agents or seeds):
             top[key].fail("must list at least one agent")
-    return File(settings, nodes, agents or None, seeds or None, has_discover=DISCOVER in top, warnings=warnings)
+    return File(settings, nodes, agents or None, seeds or None, warnings)
 
 
 def _setting_nodes(top: Mapping[str, Node]) -> tuple[Mapping[str, Node], tuple[str, ...]]:

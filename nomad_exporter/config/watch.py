@@ -8,7 +8,6 @@ from pathlib import Path
 from nomad_exporter import logs
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
-from nomad_exporter.config.settings import DISCOVER
 from nomad_exporter.credential_files import Fingerprint, fingerprint
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
@@ -109,13 +108,7 @@ WATCH_SECONDS = 5.0
 
 
 def reject_unsafe_reload(before: Config, after: Config) -> None:
-    """Raise DocumentError if a reload would lose ``discover``, one of the ``PROTECTED_KEYS``, or a seed's ``allow``.
-
-    A reload may remove the seeds of a cluster. To remove the last seed, the file must say ``discover: []``.
-    """
-    if before.seeds and DISCOVER in before.keys - after.keys:
-        remedy = "if that is intended, list the agents and set discover: [], or restart the exporter"
-        raise DocumentError(f"{after.file} no longer sets discover; {remedy}")
+    """Raise DocumentError if a reload would lose one of the ``PROTECTED_KEYS``, or a seed's ``allow``."""
     reject_removed_keys(after.file, before.keys, after.keys)
     addresses = [str(seed.agent.address) for seed in after.seeds if _has_lost_allow(seed, before.seeds)]
     if addresses:

@@ -1,4 +1,4 @@
-"""What a reload of the configuration file must not lose: ``discover``, and the ``allow`` of a seed."""
+"""What a reload of the configuration file must not lose: all agents and seeds, and the ``allow`` of a seed."""
 
 from __future__ import annotations
 
@@ -118,19 +118,15 @@ def test_other_changes_of_seeds_are_applied(reload: Reload, before: list[Entry],
     assert reload({"discover": before}, {"discover": after}) == ""
 
 
-@pytest.mark.parametrize("after", [{"agents": AGENTS}, {"poll": {"interval": "20s"}}, {}])
-def test_reload_that_loses_discover_is_refused(reload: Reload, after: Entry) -> None:
+@pytest.mark.parametrize("after", [{"poll": {"interval": "20s"}}, {}])
+def test_reload_that_loses_the_only_seeds_is_refused(reload: Reload, after: Entry) -> None:
     assert reload({**after, "discover": [seed(1)]}, after) == (
-        "fleet.yml no longer sets discover; if that is intended, "
-        "list the agents and set discover: [], or restart the exporter"
+        "fleet.yml no longer sets agents; restart the exporter if that is intended"
     )
 
 
-def test_empty_list_ends_discovery_on_purpose(reload: Reload) -> None:
-    ended = {"agents": AGENTS, "discover": []}
-
-    assert reload({"discover": [seed(1, allow=ALLOW)]}, ended) == ""
-    assert reload(ended, {"agents": AGENTS}) == ""
+def test_listed_agents_can_replace_discovery(reload: Reload) -> None:
+    assert reload({"discover": [seed(1, allow=ALLOW)]}, {"agents": AGENTS}) == ""
 
 
 def test_discovery_can_replace_the_listed_agents(reload: Reload) -> None:
