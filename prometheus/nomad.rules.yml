@@ -57,10 +57,14 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
           )
 
-      # Whether the servers see a client as down; `member` is the name that its own agent reports.
+      # Whether the servers see a client as down. `member` is the name that its own agent reports, which differs from
+      # `agent` if another agent has that name, or if the cluster has several regions.
       - record: nomad:node_down:best
         expr: |
-          label_replace(
+          group by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_node_name_info[3m]))
+          * on (job, nomad_cluster, nomad_region, agent) group_left ()
+            max by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m]))
+          or on (job, nomad_cluster, nomad_region, agent) label_replace(
             max by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m])),
             "member", "$1", "agent", "(.+)"
           )
@@ -929,6 +933,23 @@ groups:
             The known agents still are. Do not restart the exporter: it would forget them.
             First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
+
+      # Longer than the reboot of a seed. Nothing else shows this fault before the exporter's next start.
+      - alert: NomadSeedsDown
+        expr: |
+          max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_failing[3m])
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            No seed of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} answers: after a restart, the exporter
+            would find no agent.
+          description: >-
+            Discovery still works through the servers that it knows. Do not restart the exporter before a seed answers.
+            First look: `curl -s localhost:9441/` on the exporter, which names the seed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSeedsDown'
 
       # A network that is missing in the configuration, or a stranger.
       - alert: NomadAgentsRefused

@@ -17,7 +17,7 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.profiles import share
 from tests.support.real_tools import require_tool
-from tests.support.rule_cases import CASES, CRITICAL, STATE, WARNING, Case, flat, healthy
+from tests.support.rule_cases import CASES, CRITICAL, STATE, WARNING, Case, down, flat, healthy
 from tests.support.rule_tests import (
     START,
     Firing,
@@ -174,6 +174,13 @@ def one_dip(number: int) -> Sequence[Segment]:
     return [(1, number * (DOWN + BETWEEN)), (0, DOWN), (1, 60)]
 
 
+def renamed(series: Series, own_name: str, label: str) -> Series:
+    """Return the series with another label ``agent`` for a client, whose agent and node still have ``own_name``."""
+    labels = f'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global",agent="{label}"'
+    others = {key.replace(f'agent="{own_name}"', f'agent="{label}"'): values for key, values in series.items()}
+    return {**others, f'nomad_node_name_info{{{labels},member="{own_name}"}}': [(1, 60)]}
+
+
 def rolling_restart() -> Series:
     """Return the series of three servers that restart within ten minutes, the leader last."""
     until_last = 2 * (DOWN + BETWEEN)
@@ -269,6 +276,16 @@ WHOLE = [
         "two regions have one name",
         incident(NOT_LIVE) | ANOTHER_REGION,
         {NOT_LIVE.fires: dict.fromkeys(NOT_LIVE.firing, 2)},
+    ),
+    RuleTest(
+        "dead client with the name of a server is one alert",
+        changed(renamed(healthy(), "c1", "c1-0a1b2c3d"), *down("c1"), flat("nomad_agent_live.*agent=.c1", 0)),
+        {20: {("NomadNodeDown", WARNING): 1}},
+    ),
+    RuleTest(
+        "client of several regions that only the exporter does not reach is not live",
+        changed(renamed(healthy(), "c1", "c1.global"), flat("nomad_agent_live.*agent=.c1", 0)),
+        {20: {("NomadAgentNotLive", WARNING): 1}},
     ),
     RuleTest(
         "exporters that disagree are a ticket",

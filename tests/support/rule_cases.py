@@ -179,6 +179,7 @@ CASES = [
     Case("NomadPollFailing", WARNING, [(r"poll_failing.*unauthorized", [(1, LENGTH)])], delay=4),
     Case("NomadDiscoveryFailing", CRITICAL, [("discovery_agents", [(0, LENGTH)])]),
     Case("NomadDiscoveryFailing", WARNING, [("discovery_failing", [(1, LENGTH)])]),
+    Case("NomadSeedsDown", WARNING, [("answering_seeds", [(0, LENGTH)])]),
     Case("NomadAgentsRefused", WARNING, [("refused_agents", [(1, LENGTH)])]),
     Case("NomadExporterReloadFailed", WARNING, [flat("last_reload_successful", 0)], is_about_exporter=True),
 ]
@@ -186,6 +187,7 @@ CASES = [
 ABSENT_AT_FIRST = (
     'nomad_exporter_discovery_agents{TARGET,nomad_cluster="lab",nomad_region="unknown",state="polled"}',
     'nomad_exporter_discovery_failing{ABOUT,nomad_region="global",reason="refused"}',
+    'nomad_exporter_discovery_answering_seeds{ABOUT,nomad_region="global"}',
     'nomad_exporter_discovery_refused_agents{ABOUT,nomad_region="global",reason="not_allowed"}',
     'nomad_agent_info{ABOUT,agent="c1",member="c1",nomad_region="global",role="client",version="1.10.5"}',
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="leader_contact_lost"}',

@@ -18,7 +18,7 @@ from trustme import CA
 
 from nomad_sim.alerts import production_rules, speed_up
 from tests.support.agents import RecordedAgent
-from tests.support.demo import running_demo
+from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.profiles import share
 from tests.support.prometheus import Prometheus, scraping
@@ -44,6 +44,7 @@ class Pair:
 
     exporters: tuple[Exporter, Exporter]
     folder: Path
+    demo: Demo
 
     @property
     def config(self) -> dict[str, Any]:
@@ -111,6 +112,20 @@ def dead_proxy(pair: Pair) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def seed_that_dies(pair: Pair) -> Iterator[None]:
+    """Let the first exporter discover the cluster a second time through a client, which then dies."""
+    client = next(agent for agent in pair.config["agents"] if agent["name"] == "c1")
+    pair.reload({**pair.config, "discover": [{"address": client["address"], "cluster": "lab"}]})
+    eventually(
+        lambda: any(each.value for each in pair.exporters[0].samples("nomad_exporter_discovery_answering_seeds"))
+    )
+    pair.demo.do("c1", "kill")
+    yield
+    pair.demo.do("c1", "start")
+    pair.reload(pair.config)
+
+
+@contextlib.contextmanager
 def paused_exporters(pair: Pair) -> Iterator[None]:
     for exporter in pair.exporters:
         exporter.process.send_signal(signal.SIGSTOP)
@@ -133,6 +148,7 @@ FAULTS: Mapping[str, tuple[Fault, set[tuple[str, str]]]] = {
         configured(lambda _: {"discover": [{"address": "https://127.0.0.1:1", "cluster": "lab"}]}),
         {("NomadDiscoveryFailing", "critical"), ("NomadDiscoveryFailing", "warning")},
     ),
+    "seed that dies": (seed_that_dies, {("NomadSeedsDown", "warning")}),
     "refused agents": (configured(other_network), {("NomadAgentsRefused", "warning")}),
     "proxy that is down": (dead_proxy, {("NomadAllPollsFailing", "critical")}),
     "token near its end": (expiring_token, {("NomadExporterTokenExpiring", "warning")}),
@@ -157,7 +173,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
         for file in (*files, folder / "original.yml"):
             file.write_text(json.dumps(config))
         first, second = (stack.enter_context(running("--config.file", str(file))) for file in files)
-        yield Pair((first, second), folder)
+        yield Pair((first, second), folder, demo)
 
 
 @pytest.fixture(scope="module")
