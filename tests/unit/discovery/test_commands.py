@@ -151,3 +151,45 @@ def test_exporter_follows_the_cluster_and_reads_its_file_only_at_a_reload(load, 
 
     messages = [record.getMessage() for record in records]
     assert messages == ["discovery failed", "discovery recovered", "agents found", "agents gone", "agents refused"]
+
+
+def node_lists(watcher):
+    """Return the requests for the whole list of nodes."""
+    lists = (path for _, path in watcher.requests if path.startswith("/v1/nodes") and "prefix" not in path)
+    return [path for path in lists if "Name%20%3D%3D" not in path]
+
+
+@pytest.mark.parametrize(
+    ("names", "clients"), [([], set()), (["--agent=s2"], set()), (["--agent=c1"], {"127.0.1.101"})]
+)
+def test_check_of_the_quorum_reads_no_list_of_nodes_and_polls_no_other_client(watcher, names, clients):
+    watcher.requests.clear()
+
+    assert main("check", *FLAGS, "--timeout=20s", "quorum", *names) == 0
+    assert node_lists(watcher) == []
+    assert {host for host, _ in watcher.requests} == {"127.0.1.1", "127.0.1.2", "127.0.1.3", *clients}
+
+
+def test_check_finds_a_client_whose_name_has_a_part_of_its_id(watcher):
+    watcher.join("s1", "127.0.1.1", http=5656)
+    watcher.run()
+
+    assert main("check", *FLAGS, "--timeout=20s", "quorum", "--agent=s1-new-s1") == 0
+
+
+def test_check_says_that_a_client_is_down(watcher, capsys):
+    watcher.cluster.drain("c1")
+    watcher.run().cluster.kill("c1")
+    watcher.run(2)
+
+    assert main("check", *FLAGS, "--timeout=20s", "live", "--agent=c1") == 3
+    assert "The servers list the client c1 as down" in capsys.readouterr().out
+
+
+def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, capsys, monkeypatch):
+    monkeypatch.setattr("nomad_exporter.nomad.sources.nodes.NODES_LIMIT", 1)
+    watcher.requests.clear()
+
+    assert main("check", *FLAGS, "--timeout=20s") == 3
+    assert "--nomad.discover-servers-only" in capsys.readouterr().out
+    assert {host for host, _ in watcher.requests} == {"127.0.1.1"}

@@ -39,6 +39,7 @@ class Harness:
         self.wire = FakeWire(replies, clock, takes)
         self.store: Store[None] = Store([configured], lambda *_: None)
         self.changes: list[tuple[Agent, Change]] = []
+        self.follow_ups: list[str] = []
         self.poller = Poller(
             store=self.store,
             find_wire={AGENT: self.wire}.get,
@@ -47,6 +48,8 @@ class Harness:
             seconds=SECONDS,
             sources=enabled_sources(autopilot=autopilot),
             on_changes=self.on_changes,
+            on_return=lambda _: self.follow_ups.append("return"),
+            on_membership_change=lambda _: self.follow_ups.append("membership"),
         )
 
     def on_changes(self, agent: Agent, changes: Sequence[Change]) -> None:
@@ -326,3 +329,33 @@ def test_failed_request_for_the_name_is_no_failed_poll(reply: Reply | Failure) -
     assert harness.wire.paths == [SELF.path, NODE_PATH, SELF.path]
     assert (harness.snapshot[SELF].polls, harness.snapshot[SELF].failures) == (2, 0)
     assert [change.event for _, change in harness.changes] == [Event.AGENT_UP]
+
+
+# Work that a poll makes urgent.
+
+
+def follow_ups_after(*situations: Replies) -> list[str]:
+    """Return what the poller asks for while an agent gives one set of replies after the other."""
+    replies: Replies = {}
+    harness = Harness(replies)
+    for situation in situations:
+        replies.update(situation)
+        poll_wanted(harness.poller, AGENT)
+    return harness.follow_ups
+
+
+def test_agent_that_stays_the_same_makes_nothing_urgent() -> None:
+    assert follow_ups_after(SERVER, SERVER, SERVER) == []
+
+
+def test_agent_that_responds_again_is_asked_who_it_is() -> None:
+    hanging: Replies = dict.fromkeys(CLIENT, Failure(FailureReason.TIMEOUT, "no response"))
+
+    assert follow_ups_after(CLIENT, hanging, CLIENT, CLIENT) == ["return"]
+
+
+@pytest.mark.parametrize("path", [SELF.path, MEMBERS.path])
+def test_other_voters_or_other_gossip_start_discovery(path: str) -> None:
+    changed = {path: recorded("2.0.5/one-left/s2-follower", path)}
+
+    assert follow_ups_after(SERVER, changed, changed) == ["membership"]

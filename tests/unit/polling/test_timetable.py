@@ -138,6 +138,15 @@ def test_job_that_hangs_is_not_hastened() -> None:
     assert len(simulation.runs["a"]) == runs
 
 
+def test_job_that_hung_runs_at_once_if_its_backoff_is_ended() -> None:
+    simulation = Simulation([new_job("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
+    runs = len(simulation.runs["a"])
+    simulation.timetable.hasten("a", simulation.now, ends_backoff=True)
+    simulation.run(0.5)
+
+    assert len(simulation.runs["a"]) == runs + 1
+
+
 # Backoff.
 
 

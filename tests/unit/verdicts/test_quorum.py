@@ -27,6 +27,7 @@ from tests.support.fleets import (
     Fleet,
     after_poll,
     autopilot,
+    client,
     cluster,
     confirmed,
     cut_off,
@@ -1002,3 +1003,56 @@ def test_stop_must_be_safe_by_every_reported_configuration() -> None:
 
     assert safe(fleet) == {"s2"}
     assert safe({**fleet, "s3": dead(fleet["s3"])}) == set()
+
+
+# Trouble outranks older good news.
+
+
+def test_voter_in_trouble_may_stop_only_after_the_others_were_confirmed() -> None:
+    fleet = cluster(3)
+    fleet["s3"] = cut_off(fleet["s3"])  # The leader s1 may have died since its last poll.
+
+    assert quorum(fleet, "s3").reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert "(not confirmed since then: s1)" in quorum(confirmed(fleet, "s2"), "s3").message
+    assert safe(confirmed(fleet, "s1", "s2")) == {"s3"}
+
+
+def test_trouble_begins_with_the_first_unhealthy_poll() -> None:
+    fleet = cluster(3)
+    fleet["s3"] = after_poll(after_poll(fleet["s3"], HEALTH, TIMED_OUT, 0.9), HEALTH, TIMED_OUT, 0.1)
+    for name in ("s1", "s2"):
+        fleet[name] = after_poll(fleet[name], HEALTH, fleet[name][HEALTH].answer, 0.5)
+
+    assert safe(fleet) == {"s3"}
+
+
+def test_voter_that_refuses_connections_may_stop_at_once() -> None:
+    fleet = cluster(3)
+
+    assert safe({**fleet, "s3": dead(fleet["s3"])}) == {"s3"}
+
+
+# Clients.
+
+
+@pytest.mark.parametrize(
+    ("name", "region", "reason"),
+    [
+        ("c1", "global", VerdictReason.NOT_A_VOTER),
+        ("s3", "global", VerdictReason.SEVERAL_AGENTS),
+        ("s3.global", "global", VerdictReason.SEVERAL_AGENTS),
+        ("s3", "", VerdictReason.SEVERAL_AGENTS),
+        ("s3", "west", VerdictReason.NOT_A_VOTER),
+    ],
+)
+def test_client_gets_no_yes_under_the_name_of_a_server(name: str, region: str, reason: VerdictReason) -> None:
+    fleet = {**cluster(3, monitor=[1, 2]), name: client(name, region=region)}
+
+    assert quorum(fleet, name).reason is reason
+
+
+def test_client_gets_no_yes_while_a_voter_has_no_known_name() -> None:
+    fleet = {"s1": polled_server(1, self_answer(1, raft(1, 2, 3)), gossip(1, 2)), "c1": client()}
+
+    assert quorum(fleet, "c1").reason is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert rpc(3) in quorum(fleet, "c1").message
