@@ -80,7 +80,9 @@ def check(
     """
     # A check polls once, or twice if in doubt, so a single answer must count as a stable one, and as proof.
     # All its polls are of one moment, so no good news is older than the trouble of a server.
-    stable = [structs.replace(snapshot, stable_since=ALWAYS, unhealthy_since=ALWAYS) for snapshot in fleet]
+    stable = [
+        structs.replace(snapshot, stable_since=ALWAYS, unhealthy_since=ALWAYS, changed_at=ALWAYS) for snapshot in fleet
+    ]
     thresholds = replace(thresholds, lagging_answers=1)
     chosen_names = frozenset(names)
     chosen = [snapshot for snapshot in stable if not names or snapshot.agent.name in chosen_names]

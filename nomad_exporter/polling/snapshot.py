@@ -146,6 +146,8 @@ class Snapshot(Struct, frozen=True):
     """The newest answer to ``self`` at the address of a discovered agent, if that answer had another ID."""
     unhealthy_since: Instant | None = None
     """When the first poll began after which the agent did not reach a leader; None while it reaches one."""
+    changed_at: Instant | None = None
+    """When the newest poll began that showed a change, such as another leader, or that the server has begun to lag."""
     region: str = ""
     """The agent's region as answered."""
     regions: Budget[str] = _REGIONS

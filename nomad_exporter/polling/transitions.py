@@ -125,9 +125,14 @@ def apply(
     changes = tuple(_changes(before, structs.replace(after, history=history), restart_proofs))
     transitions = [change.transition for change in changes if change.transition]
     counted = history.with_transitions(transitions, reading.ended)
-    unhealthy_since = None if after.reaches_leader else before.unhealthy_since or reading.began
+    has_begun_to_lag = before.replication.keeps_up and not replication.keeps_up
     snapshot = structs.replace(
-        after, history=counted, replication=replication, unhealthy_since=unhealthy_since, news=reading
+        after,
+        history=counted,
+        replication=replication,
+        unhealthy_since=None if after.reaches_leader else before.unhealthy_since or reading.began,
+        changed_at=reading.began if changes or has_begun_to_lag else before.changed_at,
+        news=reading,
     )
     return snapshot, changes
 

@@ -100,6 +100,8 @@ class QuorumState:
     """The age in seconds of the oldest health answer that proves a server healthy."""
     confirmed_at: Mapping[RaftServer, Instant | None] = field(default_factory=dict)
     """The voters that are proven healthy, each with the arrival of the health answer that confirmed it."""
+    changed_at: Instant | None = None
+    """When a healthy server last reported a change, such as an election."""
     others: tuple[QuorumState, ...] = ()
     """The states by the other voters that healthy servers report. A stop must be safe by each of the states."""
 
@@ -208,6 +210,7 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
         agents=frozenset(view.agent for view in cluster),
         elected=_elected(cluster, index),
         oldest_evidence=max((view.health_age for view in cluster if view.is_healthy), default=None),
+        changed_at=_latest(view.changed_at for view in cluster if view.is_healthy),
         confirmed_at={
             voter: _confirmed_at(index.views_of(voter), cluster)
             for voter, found in evidence.items()
@@ -218,8 +221,11 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
 
 def _confirmed_at(own_views: Sequence[View], cluster: Cluster) -> Instant | None:
     """Return when a healthy voter last answered health; if it is not monitored, when one of its witnesses did."""
-    answers = [view.healthy_at for view in own_views or cluster if view.is_healthy and view.healthy_at]
-    return max(answers, key=lambda at: at.monotonic, default=None)
+    return _latest(view.healthy_at for view in own_views or cluster if view.is_healthy)
+
+
+def _latest(instants: Iterable[Instant | None]) -> Instant | None:
+    return max(filter(None, instants), key=lambda at: at.monotonic, default=None)
 
 
 def _healthy_leader(
@@ -305,20 +311,27 @@ def _find_server_problem(server: View, state: QuorumState, thresholds: Threshold
     effect = "stopping this server would lose quorum" if counts else "too few voters are healthy already"
     is_cure = _is_hanging_leader(server, state)
     problem = find_problem(state, effect, counts=counts, could_count=state.could_lose(server), is_cure=is_cure)
-    return problem or _find_outdated_evidence(server, state)
+    if problem or counts:
+        return problem
+    return _find_outdated_evidence(server, state)
 
 
 def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
-    """Return a no for a running voter in trouble, unless a quorum of others was confirmed after the trouble began."""
-    # The cause of the trouble may be the death of another voter, which its next poll will show.
-    began = server.trouble_since
-    if began is None or not any(server.is_view_of(voter) for voter in state.evidence):
+    """Return a no for a running voter that does not count, unless a quorum was confirmed after its trouble began.
+
+    The cause of the trouble may be the death of another voter, which only the next poll of that voter will show.
+    """
+    if server.is_dead or not any(server.is_view_of(voter) for voter in state.evidence):
+        return None
+    # A voter also stops counting because of what others report, as when it cannot be compared with a new leader yet.
+    began = _latest([server.changed_at, state.changed_at])
+    if began is None:
         return None
     outdated = [voter for voter, at in state.confirmed_at.items() if at is None or at.since(began) < 0]
     if len(state.confirmed_at) - len(outdated) >= state.count.quorum_size:
         return None
     message = (
-        "Do not stop: this server has just become unhealthy, perhaps because another one has failed "
+        "Do not stop: this server has only just stopped counting as healthy, perhaps because another one has failed "
         f"(not confirmed since then: {_names(state, outdated)})."
     )
     return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, "Ask again in a few seconds.")

@@ -64,8 +64,10 @@ class View:
     """When an answer to ``self`` first repeated the leader and the voters; None if the newest one changed them."""
     down_at: Instant | None
     """When the server, or a gateway in its place, last refused a connection."""
-    trouble_since: Instant | None = None
-    """Since when the server is not healthy although its process may run; None if it is healthy, or refuses polls."""
+    is_dead: bool = False
+    """Whether the server refused the newest poll of its health, so that its process does not run."""
+    changed_at: Instant | None = None
+    """Since when the server is not healthy. For a healthy server, when it last reported any change."""
 
     @cached_property
     def voters(self) -> tuple[RaftServer, ...]:
@@ -185,12 +187,14 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         return None
     if snapshot.identity.has_several:  # The health may be that of one server, and the ID that of another.
         return None
+    failure = snapshot[HEALTH].failure
+    has_health = is_healthy(snapshot, now, thresholds)
     return View(
         agent=snapshot.agent.name,
         cluster=snapshot.agent.cluster,
         agent_self=agent_self,
         is_unresponsive=is_unresponsive(snapshot),
-        is_healthy=is_healthy(snapshot, now, thresholds),
+        is_healthy=has_health,
         is_unproven=_is_unproven(snapshot, now, thresholds),
         is_fresh=_fresh_answer(snapshot[SELF], now, thresholds) is not None,
         replication=snapshot.replication if snapshot[SELF].age(now) <= thresholds.max_age else None,
@@ -202,16 +206,9 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         healthy_at=snapshot[HEALTH].answered,
         stable_since=snapshot.stable_since,
         down_at=snapshot.history.down,
-        trouble_since=_trouble_since(snapshot, now, thresholds),
+        is_dead=failure is not None and failure.reason is FailureReason.REFUSED,
+        changed_at=snapshot.changed_at if has_health else snapshot.unhealthy_since or snapshot.last_poll_ended,
     )
-
-
-def _trouble_since(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Instant | None:
-    failure = snapshot[HEALTH].failure
-    is_dead = failure is not None and failure.reason is FailureReason.REFUSED
-    if is_dead or is_healthy(snapshot, now, thresholds):
-        return None
-    return snapshot.unhealthy_since or snapshot.last_poll_ended
 
 
 def is_unresponsive(snapshot: Snapshot) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 
 import pytest
 
+from nomad_exporter.nomad.agent import Credentials, Secret
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.pages import AT, replay
@@ -121,7 +122,9 @@ FLEETS = fleets()
 @pytest.mark.parametrize("fleet", FLEETS, ids="/".join)
 def test_verdicts_equal_the_table(fleet: tuple[str, ...]) -> None:
     agents = FLEETS[fleet]
-    snapshots = [entry.snapshot for entry in replay(agents)]
+    # These scenarios were recorded with a token.
+    credentials = Credentials(Secret("token") if fleet[1].startswith("acl-") else None)
+    snapshots = [entry.snapshot for entry in replay(agents, credentials)]
     found = {
         agents[each.snapshot.agent.name].name: tuple(str(verdict.reason) for verdict in each.verdicts.values())
         for each in evaluate(snapshots, snapshots, AT, Thresholds())

@@ -11,7 +11,7 @@ from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import render_page
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Reply, Source, enabled_sources
@@ -105,6 +105,7 @@ AT = Instant(wall=1_800_000_000.0, monotonic=1000.0)
 
 TIMEOUT = 4.0
 MAX_AGE = 45.0
+NO_CREDENTIALS = Credentials()
 ADDRESS = Address("http", "127.0.0.1", 4646)
 
 
@@ -124,12 +125,12 @@ class RecordedWire:
         return Reply(recorded.status, recorded.body)
 
 
-def replay(agents: Mapping[str, Situation]) -> tuple[Entry[Rendered], ...]:
+def replay(agents: Mapping[str, Situation], credentials: Credentials = NO_CREDENTIALS) -> tuple[Entry[Rendered], ...]:
     """Return the entries of recorded agents, given by name, after one poll of every source.
 
     Autopilot is polled if the recording has an answer of autopilot. Nodes are not polled.
     """
-    fleet = [Agent(name, ADDRESS) for name in agents]
+    fleet = [Agent(name, ADDRESS, credentials) for name in agents]
     store = Store(fleet, render_agent)
     wires = {each: RecordedWire(agents[each.name]) for each in fleet}
     for each in fleet:

@@ -17,7 +17,7 @@ from nomad_exporter.polling.transitions import apply
 from nomad_exporter.verdicts.evaluate import CORRECT_ROLE
 from nomad_exporter.verdicts.evidence import EvidenceSource
 from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER, QuorumState
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
@@ -25,6 +25,7 @@ from tests.support.fleets import (
     THRESHOLDS,
     WITH_AUTOPILOT,
     Fleet,
+    Timeline,
     after_poll,
     autopilot,
     client,
@@ -1024,6 +1025,20 @@ def test_trouble_begins_with_the_first_unhealthy_poll() -> None:
         fleet[name] = after_poll(fleet[name], HEALTH, fleet[name][HEALTH].answer, 0.5)
 
     assert safe(fleet) == {"s3"}
+
+
+def test_voter_that_is_unproven_after_an_election_may_not_stop_while_the_old_leader_still_counts() -> None:
+    timeline = Timeline()
+    timeline.poll_all(0, 2)
+    timeline.poll_all(15, 2)
+    for number, at, index in ((3, 17, 2), (2, 18, 3)):  # The leader s1 died at second 16.
+        numbers = {"nomad.leader": int(number == 2), "raft.term": 3}
+        numbers |= {"raft.last_log_index": index, "raft.commit_index": index}
+        timeline.record(number, at, SELF, self_answer(number, raft(1, 2, 3), leader=2, numbers=numbers))
+    timeline.record(1, 15.5, SELF, self_answer(1, raft(1, 2, 3), numbers={"raft.last_log_index": 3, "raft.term": 2}))
+
+    assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
+    assert "not confirmed since then" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].message
 
 
 def test_voter_that_refuses_connections_may_stop_at_once() -> None:
