@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from nomad_sim.model.gossip import ALIVE, FAILED, LEFT, Gossip, Member
 from nomad_sim.model.raft import Raft
-from nomad_sim.model.raft_log import NONVOTER, VOTER, Peer
+from nomad_sim.model.raft_log import NONVOTER, VOTER, Configuration, Peer
 from nomad_sim.model.timing import Timing
 
 MAX_TRAILING_LOGS = 250
@@ -83,7 +83,7 @@ def observe(autopilot: Autopilot, raft: Raft, gossip: Gossip, now: float) -> Aut
 
 
 def reconcile(raft: Raft, gossip: Gossip) -> Change | None:
-    """Return the change that gossip requires at once: remove a server that left, or add a new server."""
+    """Return the change that gossip requires at once: remove a server that left, or add or update a server."""
     configuration = raft.log.configuration
     region = gossip.local_member.setup.region
     for peer in configuration.peers:
@@ -91,11 +91,36 @@ def reconcile(raft: Raft, gossip: Gossip) -> Change | None:
         if member is not None and member.status == LEFT:
             return Change(configuration.without(peer.id), f"removed server that left: {member.setup.member}")
     for member in gossip.alive(region):
-        if configuration.peer(member.setup.raft_id) is None:
-            suffrage = NONVOTER if member.setup.version.raft_protocol >= 3 else VOTER
-            new = Peer(member.setup.raft_id, member.setup.rpc_address, suffrage)
-            return Change(configuration.with_peer(new), f"added new server: {member.setup.member}")
+        if not _has_lost_its_address(member, gossip) and (change := _add_server(configuration, member)):
+            return change
     return None
+
+
+def _has_lost_its_address(member: Member, gossip: Gossip) -> bool:
+    """Return whether a member is unreachable, and another member has its address."""
+    # Gossip calls a dead server alive for half a minute. It must not take its address back from its successor.
+    others = (other for other in gossip.members.values() if other is not member and other.status == ALIVE)
+    is_unreachable = member.unreachable_since is not None
+    return is_unreachable and any(other.setup.rpc_address == member.setup.rpc_address for other in others)
+
+
+def _add_server(configuration: Configuration, member: Member) -> Change | None:
+    """Return the next change that makes a member a peer at its present address; None if no change is needed.
+
+    An address has only one peer, so a peer with another ID at this address is removed first.
+    """
+    setup = member.setup
+    known = configuration.peer(setup.raft_id)
+    if known and known.address == setup.rpc_address:
+        return None
+    if holder := next((peer for peer in configuration.peers if peer.address == setup.rpc_address), None):
+        return Change(configuration.without(holder.id), f"removed server with duplicate address: {holder.address}")
+    if known:
+        moved = replace(known, address=setup.rpc_address)
+        return Change(configuration.with_peer(moved), f"updated address of server: {setup.member}")
+    suffrage = NONVOTER if setup.version.raft_protocol >= 3 else VOTER
+    new = Peer(setup.raft_id, setup.rpc_address, suffrage)
+    return Change(configuration.with_peer(new), f"added new server: {setup.member}")
 
 
 def run(autopilot: Autopilot, raft: Raft, gossip: Gossip, now: float, timing: Timing) -> Change | None:

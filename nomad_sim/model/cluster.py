@@ -33,7 +33,7 @@ class Cluster:
         self.world.now = max(self.world.now, now)
 
     def add(self, setup: Setup) -> None:
-        """Add a new agent and start it."""
+        """Add a new agent and start it. An agent with the same name is gone with its machine."""
         self._start_agent(agents.create(setup, self.world.now, self.world.timing, self.world.draw))
 
     def start(self, name: str, setup: Setup | None = None) -> None:

@@ -136,9 +136,14 @@ def merge(mine: Gossip, theirs: Gossip, now: float) -> Gossip:
 
 
 def _refute(mine: Gossip, theirs: Gossip) -> Member:
-    """Return the server's own member, at a later Lamport time if the other server claims a different status."""
+    """Return the server's own member, at a later Lamport time if the other server claims another status or ID.
+
+    The ID differs if the server has replaced a machine with the same name.
+    """
     own, claim = mine.local_member, theirs.members.get(mine.local_name)
-    if claim is None or claim.status == own.status or claim.lamport_time < own.lamport_time:
+    if claim is None or claim.lamport_time < own.lamport_time:
+        return own
+    if claim.status == own.status and claim.setup.id == own.setup.id:
         return own
     return replace(own, lamport_time=max(mine.lamport_time, theirs.lamport_time) + 1)
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from nomad_sim.model import gossip, network
 from nomad_sim.model.agent_log import AgentLog, LogLine
-from nomad_sim.model.agents import Agent, Server
+from nomad_sim.model.agents import Agent, Server, State
 from nomad_sim.model.event_queue import EventQueue
 from nomad_sim.model.gossip import Gossip
 from nomad_sim.model.jobs import Job
@@ -99,11 +99,11 @@ class World:
 
     def by_rpc_address(self, address: str) -> Agent | None:
         """Return the server with this RPC address, or None."""
-        return next((agent for agent in self.servers() if agent.setup.rpc_address == address), None)
+        return _listener([agent for agent in self.servers() if agent.setup.rpc_address == address])
 
     def by_serf_address(self, address: str) -> Agent | None:
         """Return the server with this serf address, or None."""
-        return next((agent for agent in self.servers() if agent.setup.serf_address == address), None)
+        return _listener([agent for agent in self.servers() if agent.setup.serf_address == address])
 
     def by_raft_id(self, raft_id: str | None) -> Agent | None:
         """Return the server with this ID in the Raft configuration, or None."""
@@ -132,3 +132,8 @@ class World:
         """Append log messages of ``module`` to an agent's log, at the current time."""
         for entry in messages:
             self.logs[name].append(LogLine(self.now, entry.level, module, entry.message, entry.pairs))
+
+
+def _listener(agents: list[Agent]) -> Agent | None:
+    """Return which of the agents with one address has it now: a new machine can take the address of a dead one."""
+    return min(agents, key=lambda agent: agent.state is State.DEAD, default=None)
