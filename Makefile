@@ -12,7 +12,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint c
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test system pythons lint format docs public golden rules dashboards screenshot chart helm
-.PHONY: actionlint dist fuzz soak bench drill-systemd clean
+.PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -134,6 +134,11 @@ fuzz: $(INSTALLED)
 # Some 200,000 polls of a fleet that changes and fails all the time.
 soak: $(INSTALLED)
 	$(BIN)/python -m tools.soak --minutes 10 --agents 500
+
+# Random histories of the whole exporter against the simulator, for MINUTES=10, from the history number SEED on.
+# REPLAY=NUMBER instead shrinks one history, and prints it with the exporter's log.
+simulate: $(INSTALLED)
+	@$(BIN)/python -m tools.simulate $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(REPLAY:%=--replay %) $(ARGS)
 
 # Install the deb of `make dist` on this machine, run the service through its life, and purge the package; as root.
 drill-systemd:

@@ -1,0 +1,92 @@
+"""One run of the real exporter in simulated time, and all that can be observed of it from outside."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+from typing import Any, cast
+
+from nomad_exporter.app import Exporter, Runtime
+from nomad_exporter.server.http import HTTPError, Response
+from nomad_exporter.web.routes import ROUTES
+from nomad_sim.model.agents import Agent
+from tests.simulation.configuration import Configuration, load
+from tests.simulation.datacenter import Datacenter, Process, process_of
+from tests.simulation.loop import Loop
+from tests.simulation.schedule import SimulatedChore, SimulatedSchedule, SimulatedWorkers
+from tests.simulation.transport import Answer, SimulatedTransport
+from tests.support.pages import get
+
+_HANDLERS = {route.path: route.handler for route in ROUTES}
+
+
+class RunningExporter:
+    """An exporter from its start until ``kill``. Its ``loop`` also advances the clocks of the datacenter."""
+
+    def __init__(self, datacenter: Datacenter, configuration: Configuration) -> None:
+        self.configuration = configuration
+        self.loop = Loop(datacenter.world.now, datacenter.advance)
+        self.untrusted_hosts: list[str] = []
+        """The hosts to which a token went although the configuration of that moment did not trust them."""
+        self._answers: dict[tuple[str, str, Process], list[float]] = {}
+        transport = partial(
+            SimulatedTransport,
+            loop=self.loop,
+            datacenter=datacenter,
+            on_token=self._record_token,
+            on_answer=self._record_answer,
+        )
+        # The parts have the methods of the real ones, but do not inherit from them.
+        runtime = cast(Any, Runtime)(
+            clock=self.loop.clock,
+            transport=transport,
+            schedule=partial(SimulatedSchedule, self.loop, datacenter.history.chance),
+            workers=SimulatedWorkers,
+            chore=partial(SimulatedChore, self.loop),
+        )
+        self._exporter = Exporter(load(configuration), lambda: load(self.configuration), runtime=runtime)
+        self._exporter.start()
+
+    def reload(self, configuration: Configuration) -> None:
+        """Write another configuration, and let the exporter reload it."""
+        self.configuration = configuration
+        self._exporter.reload()
+
+    def kill(self) -> None:
+        """End the exporter with all its requests."""
+        self.loop.close()
+
+    def get(self, target: str) -> Response:
+        """Return the response to a GET request for a path and a query."""
+        request = get(target)
+        try:
+            response = _HANDLERS[request.path](self._exporter.site, request, self.loop.clock())
+        except HTTPError as error:
+            return error.to_response()
+        assert isinstance(response, Response)
+        return response
+
+    def first_answer(self, name: str, path: str, agent: Agent, since: float) -> float | None:
+        """Return when the present process of ``agent`` first answered a request that the exporter meant for ``name``.
+
+        Only answers after ``since`` count, and of ``/v1/agent/self`` only those without an error.
+        """
+        times = self._answers.get((name, path, process_of(agent)), ())
+        return next((time for time in times if time > since), None)
+
+    def _record_token(self, host: str) -> None:
+        if not self.configuration.trusts(host):
+            self.untrusted_hosts.append(host)
+
+    def _record_answer(self, answer: Answer) -> None:
+        if answer.status == 200 or answer.path == "/v1/agent/health":
+            self._answers.setdefault((answer.name, answer.path, answer.process), []).append(self.loop.now)
+
+
+def describe(response: Response) -> str:
+    """Return the status of a response, with the reason and the message of its verdict or else with its text."""
+    text = response.body.decode()
+    if text.startswith("{"):
+        verdict = json.loads(text)
+        text = f"{verdict.get('reason')}: {verdict.get('message')}"
+    return f"{response.status_code} {text.strip()}"

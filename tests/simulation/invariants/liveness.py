@@ -1,0 +1,103 @@
+"""A running agent that the exporter can reach is never "not live", and never unknown."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from nomad_sim.model import gossip
+from nomad_sim.model.agents import Agent
+from tests.simulation import limits
+from tests.simulation.datacenter import NoListener, Process, process_of
+from tests.simulation.exporter import describe
+from tests.simulation.invariants.violation import Violation
+from tests.simulation.machines import address_of
+from tests.simulation.scene import Scene
+
+HEALTH = "/v1/agent/health"
+
+
+class _Subject(NamedTuple):
+    """A process, and the name under which probes ask for it."""
+
+    name: str
+    process: Process
+
+
+class Liveness:
+    """Follows since when one run of the exporter has been able to reach and to find each agent."""
+
+    def __init__(self, scene: Scene) -> None:
+        self._scene = scene
+        self._datacenter = scene.datacenter
+        self._reachable: dict[str, Agent] = {}
+        self._reachable_since: dict[_Subject, float] = {}
+        self._findable_since: dict[_Subject, float] = {}
+
+    def observe(self) -> None:
+        """Record the truth of this moment."""
+        now = self._scene.now
+        monitored = self._scene.monitored()
+        self._reachable = {name: agent for name, agent in monitored.items() if self._datacenter.is_reachable(agent)}
+        subjects = {_Subject(name, process_of(agent)): agent for name, agent in self._reachable.items()}
+        self._reachable_since = {subject: self._reachable_since.get(subject, now) for subject in subjects}
+        informants = self._informants()
+        self._findable_since = {
+            subject: self._findable_since.get(subject, now)
+            for subject, agent in subjects.items()
+            if self._is_listed(subject.name) or self._is_announced(agent, informants)
+        }
+
+    def check(self) -> None:
+        """Raise Violation if a liveness probe would restart an agent that the exporter must know to be running."""
+        for name, agent in self._reachable.items():
+            if self._has_been_polled(name, agent) or self._is_overdue(name, agent):
+                response = self._scene.exporter.get(f"/health/live?agent={name}")
+                if response.status_code != 200:
+                    raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
+
+    def known_servers(self) -> list[Agent]:
+        """Return the servers that the exporter has polled, and still reaches."""
+        return [agent for name, agent in self._reachable.items() if agent.server and self._has_been_polled(name, agent)]
+
+    def _has_been_polled(self, name: str, agent: Agent) -> bool:
+        """Return whether a poll of health has ended that the agent answered since it last started or recovered."""
+        since = self._reachable_since[_Subject(name, process_of(agent))]
+        answered = self._scene.exporter.first_answer(name, HEALTH, agent, since)
+        return answered is not None and self._scene.now - answered > limits.TIMEOUT
+
+    def _is_overdue(self, name: str, agent: Agent) -> bool:
+        """Return whether the exporter has had the documented time to find and to poll the agent."""
+        since = self._findable_since.get(_Subject(name, process_of(agent)))
+        limit = limits.RECOVERY_IS_NOTICED if self._is_listed(name) else limits.NEW_AGENT_IS_FOUND
+        return since is not None and not limits.is_within(limit, since, self._scene.now)
+
+    def _is_listed(self, name: str) -> bool:
+        return self._scene.configuration.listed_address(name) is not None
+
+    def _informants(self) -> list[Agent]:
+        """Return the servers with a leader that discovery can ask: the known ones, and those behind a seed."""
+        datacenter = self._datacenter
+        servers = self.known_servers()
+        for seed in self._scene.configuration.seeds:
+            listeners = datacenter.listeners(seed)
+            if not isinstance(listeners, NoListener) and len(listeners) == 1 and listeners[0].api is datacenter.api:
+                servers.append(listeners[0].agent)
+        leader = datacenter.leader()
+        return [
+            server
+            for server in servers
+            if leader and server.server and server.is_running and datacenter.world.known_leader(server.name) is leader
+        ]
+
+    def _is_announced(self, agent: Agent, informants: list[Agent]) -> bool:
+        """Return whether there are informants, and all of them report the agent as working at its present address."""
+        if not informants:
+            return False
+        world = self._datacenter.world
+        if not agent.server:
+            return self._datacenter.owns_node_name(agent)
+        members = [world.server(informant.name).gossip.members.get(agent.name) for informant in informants]
+        return all(
+            member and member.status == gossip.ALIVE and address_of(member.setup) == address_of(agent.setup)
+            for member in members
+        )

@@ -1,0 +1,126 @@
+"""The exporter's schedule, workers and chores in simulated time. The timetable is the real one."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from nomad_exporter.clock import Instant
+from nomad_exporter.polling.schedule import MIN_BEAT_SECONDS
+from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
+from tests.simulation.loop import Loop
+
+
+class SimulatedWorkers:
+    """Stands in for ``Workers``. The loop already lets other tasks run while one waits."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def waiting(self) -> AbstractContextManager[None]:
+        return nullcontext()
+
+
+class SimulatedChore:
+    """Stands in for ``Chore``. An exception that is not ``expected`` ends the history."""
+
+    def __init__(self, loop: Loop, name: str, work: Callable[[], None], *expected: type[Exception]) -> None:
+        self._loop = loop
+        self._work = work
+        self._expected = expected
+        self._next: Future[None] | None = None
+
+    def request(self) -> Future[None]:
+        if self._next is None:
+            self._next = Future()
+            self._loop.call_at(self._loop.now, partial(self._run, self._next))
+        return self._next
+
+    def _run(self, request: Future[None]) -> None:
+        self._next = None
+        try:
+            self._work()
+        except self._expected as error:
+            request.set_exception(error)
+        else:
+            request.set_result(None)
+
+
+class SimulatedSchedule:
+    """Stands in for ``Schedule``. An exception of a job ends the history.
+
+    The phase of a job follows from its name. Each job gets another name here, made from ``chance``, so that the order
+    of the polls differs between histories and is the same in each run of one history.
+    """
+
+    def __init__(
+        self,
+        loop: Loop,
+        chance: int,
+        *,
+        jobs: Iterable[PollJob],
+        timetable: Timetable,
+        on_activity: Callable[[Instant], None],
+        **unused: object,
+    ) -> None:
+        self._loop = loop
+        self._chance = chance
+        self._first_jobs = jobs
+        self._timetable = timetable
+        self._on_activity = on_activity
+        self._aliases: dict[str, str] = {}
+        self._next_beat = math.inf
+
+    def start(self) -> None:
+        self.replace(self._first_jobs)
+
+    def replace(self, jobs: Iterable[PollJob]) -> None:
+        renamed = [replace(job, name=self._alias(job.name)) for job in jobs]
+        self._timetable.replace(renamed, self._loop.now)
+        self._plan_beat()
+
+    def hasten(self, name: str, seconds: float, *more: Any, **options: Any) -> None:
+        self._timetable.hasten(self._alias(name), self._loop.now + seconds, *more, **options)
+        self._plan_beat()
+
+    def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:
+        def repeat() -> None:
+            request()
+            self._loop.call_at(self._loop.now + seconds, repeat)
+
+        self._loop.call_at(self._loop.now + seconds, repeat)
+
+    def hasten_chore(self, name: str, seconds: float) -> None:
+        """Do nothing: these chores write the log and report to systemd, and no verdict depends on them."""
+
+    def _alias(self, name: str) -> str:
+        if name not in self._aliases:
+            # The phases of similar names would be related, because they are a checksum.
+            self._aliases[name] = str(hash((self._chance, len(self._aliases))))
+        return self._aliases[name]
+
+    def _plan_beat(self) -> None:
+        due = max(self._timetable.next_due(), self._loop.now + MIN_BEAT_SECONDS)
+        if due < self._next_beat:
+            self._next_beat = due
+            self._loop.call_at(due, self._beat)
+
+    def _beat(self) -> None:
+        if self._loop.now < self._next_beat:
+            return  # An earlier beat has replaced this one.
+        self._next_beat = math.inf
+        for scheduled in self._timetable.take(self._loop.now):
+            self._loop.spawn(partial(self._work, scheduled))
+        self._plan_beat()
+
+    def _work(self, scheduled: ScheduledJob) -> None:
+        self._on_activity(self._loop.clock())
+        outcome = scheduled.job.action(max(0.0, self._loop.now - scheduled.due))
+        self._on_activity(self._loop.clock())
+        self._timetable.end(scheduled, outcome, self._loop.now)
+        self._plan_beat()

@@ -1,0 +1,74 @@
+"""The whole exporter keeps its invariants in a fixed set of histories. ``make simulate`` searches further."""
+
+from __future__ import annotations
+
+from typing import get_args
+
+import pytest
+
+from tests.simulation.generate import generate
+from tests.simulation.history import History, Layout, Step
+from tests.simulation.play import play
+
+pytestmark = pytest.mark.slow  # Hours of simulated time.
+
+GENERATED = 40
+"""How many of the random histories are played, from the first one on."""
+
+REGRESSIONS = {
+    "client with the name of a needed server": History(
+        layout="beside server, client port",
+        steps=(Step("kill", "s2", wait=12),),
+    ),
+    "seed with broken gossip": History(
+        layout="server seed",
+        chance=42,
+        steps=(Step("wait", wait=12), Step("break_gossip", "s1", wait=39)),
+    ),
+    "seed that leads to another cluster": History(
+        layout="server seed",
+        steps=(Step("kill", "s3"), Step("seed_leads_to_other_cluster", wait=35)),
+    ),
+    "another client at the address of a dead one": History(
+        layout="server seed",
+        clients=1,
+        steps=(Step("replace_under_address", "c1", wait=35),),
+    ),
+    "clients that claim to lead": History(
+        clients=2,
+        chance=1,
+        steps=(Step("claim_to_lead", "c1"), Step("claim_to_lead", "c2", wait=20), Step("fill_disk", "leader", wait=50)),
+    ),
+    "survivor that is unhealthy because another voter has just failed": History(
+        layout="beside server",
+        chance=15,
+        steps=(Step("pause", "s1"), Step("restart", "s2", wait=1)),
+    ),
+    "drained client that the servers call down": History(
+        layout="server seed",
+        clients=1,
+        steps=(Step("drain", "c1"), Step("isolate", "c1", wait=70)),
+    ),
+}
+"""Histories that once broke an invariant."""
+
+
+@pytest.mark.parametrize("layout", get_args(Layout))
+def test_every_verdict_is_yes_in_a_healthy_cluster(layout: Layout) -> None:
+    outcome = play(History(layout=layout, clients=1, has_acl=True))
+
+    assert outcome.violation is None
+    assert outcome.has_recovered
+
+
+@pytest.mark.parametrize("name", REGRESSIONS)
+def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
+    if violation := play(REGRESSIONS[name]).violation:
+        raise violation
+
+
+@pytest.mark.parametrize("number", range(GENERATED))
+def test_random_history_keeps_the_invariants(number: int) -> None:
+    if violation := play(generate(number)).violation:
+        violation.add_note(f"To shrink it and to see the exporter's log: make simulate REPLAY={number}")
+        raise violation

@@ -1,0 +1,113 @@
+"""Play random histories of the whole exporter against the simulator, and shrink those that break an invariant.
+
+``python -m tools.simulate --minutes 60 --seed 1000`` plays the histories from number 1000 on, and prints a summary.
+``python -m tools.simulate --replay 1234`` shrinks one history, and prints its steps with the exporter's log.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import sys
+import time
+import traceback
+from collections.abc import Callable, Sequence
+
+from tests.simulation.generate import generate
+from tests.simulation.history import History
+from tests.simulation.play import Play, play
+from tests.simulation.shrink import shrink
+
+_EXPORTER_LOG = logging.getLogger("nomad_exporter")
+
+
+class _Narrator(logging.Handler):
+    """Passes each line of the exporter's log to a function."""
+
+    def __init__(self, report: Callable[[str], None]) -> None:
+        super().__init__()
+        self._report = report
+
+    def emit(self, record: logging.LogRecord) -> None:
+        fields = vars(record).get("fields", {})
+        text = " ".join(f"{name}={value}" for name, value in fields.items() if name != "remedy")
+        self._report(f"  {record.getMessage()} {text}")
+
+
+def narrate(history: History) -> None:
+    """Play a history, and print its steps, the exporter's log and the outcome, each with its simulated time."""
+
+    def report(line: str) -> None:
+        print(f"{run.seconds:6.1f}s {line}")
+
+    run = Play(history, report)
+    narrator = _Narrator(report)
+    level = _EXPORTER_LOG.level
+    _EXPORTER_LOG.addHandler(narrator)
+    _EXPORTER_LOG.setLevel(logging.INFO)
+    try:
+        violation = run.run().violation
+    finally:
+        _EXPORTER_LOG.removeHandler(narrator)
+        _EXPORTER_LOG.setLevel(level)
+    report(str(violation or "every invariant holds"))
+    if violation and violation.__cause__:
+        traceback.print_exception(violation.__cause__)
+
+
+def shrunk(history: History) -> History:
+    """Return the shortest version of a history that breaks the same invariant; the history itself if it passes."""
+    violation = play(history).violation
+    if violation is None:
+        return history
+
+    def fails(candidate: History) -> bool:
+        other = play(candidate).violation
+        return other is not None and other.invariant == violation.invariant
+
+    return shrink(history, fails)
+
+
+def search(first: int, minutes: float, max_failures: int) -> int:
+    """Play the histories from the number ``first`` on, print each failure and a summary, and return the failures."""
+    began = time.monotonic()
+    number = first
+    seconds = 0.0
+    failures = 0
+    recoveries = 0
+    while time.monotonic() - began < minutes * 60 and failures < max_failures:
+        outcome = play(generate(number))
+        seconds += outcome.seconds
+        recoveries += outcome.has_recovered
+        if outcome.violation:
+            failures += 1
+            print(f"History {number} fails after {time.monotonic() - began:.0f}s of search. Shrinking it.", flush=True)
+            history = shrunk(generate(number))
+            print(play(history).violation, history, f"Details: make simulate REPLAY={number}\n", sep="\n", flush=True)
+        number += 1
+    print(
+        f"{number - first} histories ({first} to {number - 1}), {seconds / 3600:.1f} simulated hours, "
+        f"{recoveries} recovered, {failures} failed"
+    )
+    return failures
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Search or replay, and return the exit code, which is 1 if a search has found a failure."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--minutes", type=float, default=10, help="duration of the search (default: 10)")
+    parser.add_argument("--seed", type=int, default=int(time.time()), help="first history (default: by the clock)")
+    parser.add_argument("--max-failures", type=int, default=1, help="failures that end the search (default: 1)")
+    parser.add_argument("--replay", type=int, metavar="NUMBER", help="history to shrink and to print in detail")
+    options = parser.parse_args(arguments)
+    _EXPORTER_LOG.addHandler(logging.NullHandler())
+    if options.replay is None:
+        return 1 if search(options.seed, options.minutes, options.max_failures) else 0
+    history = shrunk(generate(options.replay))
+    print(history)
+    narrate(history)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
