@@ -28,7 +28,7 @@ from nomad_exporter.config.watch import (
     FileWatch,
     reject_unsafe_reload,
 )
-from nomad_exporter.discovery.discoverer import NEWS_SECONDS, Discoverer, job_name
+from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer, job_name
 from nomad_exporter.discovery.fleet import node_names, whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.listeners import format_address, open_listeners
@@ -313,9 +313,10 @@ class Exporter:
         )
 
     def _hasten_discovery(self, agent: Agent) -> None:
+        seconds = CLIENT_NEWS_SECONDS if agent.is_client else NEWS_SECONDS
         for discovery in self._discoveries:
             if discovery.cluster == agent.cluster:
-                self._schedule.hasten(job_name(discovery), NEWS_SECONDS)
+                self._schedule.hasten(job_name(discovery), seconds)
 
     def _jobs(self) -> list[PollJob]:
         interval, timeout = self._applied.settings.discover_interval, self._applied.poll.timeout

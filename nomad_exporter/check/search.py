@@ -73,8 +73,9 @@ class Search:
         if self._has_failed() or not (unknown or may_be_only_agent):
             return
         if len(unknown) == 1 and _PLAIN_NAME.fullmatch(unknown[0]):
-            self._discover([replace(seed, only_node_name=unknown[0]) for seed in self._seeds], context)
-        # The name may include a region or a part of an ID. An unknown name is answered with the known ones.
+            name = self._without_region(unknown[0])
+            self._discover([replace(seed, only_node_name=name) for seed in self._seeds], context)
+        # The name may include a part of an ID. An unknown name is answered with the known ones.
         if (may_be_only_agent or self._unknown_names()) and not self._has_failed():
             self._discover(self._seeds, context)
 
@@ -91,6 +92,13 @@ class Search:
             self._discoveries = list(threads.map(refresh_cluster, self._discoveries))
         self._distinct = [without_duplicates(discovery, self._listed, ()) for discovery in self._discoveries]
         self.agents = whole_fleet(self._listed, self._distinct)
+
+    def _without_region(self, name: str) -> str:
+        """Return the name of an agent without the region that a cluster of several regions appends."""
+        for discovery in self._discoveries:
+            for region in discovery.regions:
+                name = name.removesuffix(discovery.agent_name("", region))
+        return name
 
     def _unknown_names(self) -> list[str]:
         return sorted(set(self._names) - {agent.name for agent in self.agents})

@@ -64,7 +64,7 @@ class Discovery:
     rebuilds: int = 0
     """How often a seed has led to a wholly new set of servers that discovery then followed."""
     listed_servers: Mapping[str, DiscoveredAgent] = field(default_factory=dict)
-    """The server that each listed agent stands for, or whose name it has, by the name of the listed agent."""
+    """The server that each listed agent is meant to be, by the name of the listed agent."""
 
     @property
     def cluster(self) -> str:

@@ -28,7 +28,10 @@ RETRY_SECONDS = 5.0
 """The longest interval while a region has no leader or has never answered, so that a new cluster is found quickly."""
 
 NEWS_SECONDS = 1.0
-"""The time from a poll that shows a change of the agents to the next round. Other polls may show more meanwhile."""
+"""The time from a poll that shows a change of the servers to the next round. Other polls may show more meanwhile."""
+
+CLIENT_NEWS_SECONDS = 5.0
+"""The same for a change of a client. It is longer, because a large fleet replaces clients all the time."""
 
 
 class Discoverer:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import replace
 
 from nomad_exporter.discovery.cluster import Discovery
@@ -24,12 +24,13 @@ def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: It
     own_listed = ListedAgents((agent for agent in listed if agent.cluster == discovery.cluster), own_polled)
     # The node ID of each server that has answered, by its gossip name; empty if it is no client.
     server_nodes = {answer.name: answer.node_id for snapshot in own_polled if (answer := snapshot.server_answer)}
+    polled_servers = {*server_nodes, *(_meant_server(snapshot) for snapshot in own_polled if snapshot.is_polled)}
     regions = {}
     listed_servers: dict[str, DiscoveredAgent] = {}
     for name, region in discovery.regions.items():
-        admitted = _servers_to_poll(discovery, name, own_listed) | _clients_to_poll(
-            discovery, name, own_listed, server_nodes
-        )
+        servers = _servers_to_poll(discovery, name, own_listed)
+        clients = _clients_to_poll(discovery, name, own_listed, set(server_nodes.values()), polled_servers)
+        admitted = servers | clients
         names = _node_names(discovery, name, own_listed, server_nodes, admitted)
         regions[name] = replace(region, admitted=admitted, node_names=names)
         listed_servers |= _listed_servers(discovery, name, own_listed)
@@ -40,7 +41,7 @@ Admitted = dict[DiscoveredAgent, Agent | Refusal]
 
 
 def _servers_to_poll(discovery: Discovery, region: str, listed: ListedAgents) -> Admitted:
-    """Return the servers for which no listed agent stands."""
+    """Return the servers that are not listed."""
     admitted: Admitted = {}
     for server in discovery.regions[region].servers:
         name = discovery.agent_name(server.name, region)
@@ -48,7 +49,7 @@ def _servers_to_poll(discovery: Discovery, region: str, listed: ListedAgents) ->
             continue
         outcome = discovery.regions[region].admitted[server]
         if listed.has_name(name) and isinstance(outcome, Agent):
-            # A listed client has the server's name. The quorum still needs the server.
+            # Another agent is listed under the server's name. The quorum still needs the server.
             _, name_with_id, _ = possible_names(server.name, server.registration.id)
             outcome = replace(outcome, name=discovery.agent_name(name_with_id, region))
         admitted[server] = outcome
@@ -56,7 +57,7 @@ def _servers_to_poll(discovery: Discovery, region: str, listed: ListedAgents) ->
 
 
 def _listed_servers(discovery: Discovery, region: str, listed: ListedAgents) -> dict[str, DiscoveredAgent]:
-    """Return the server that each listed agent stands for, or else whose name it has."""
+    """Return the server that each listed agent is meant to be: the one with its name, or else the one that it is."""
     namesakes = {}
     represented = {}
     for server in discovery.regions[region].servers:
@@ -65,18 +66,27 @@ def _listed_servers(discovery: Discovery, region: str, listed: ListedAgents) -> 
             represented[agent.name] = server
         if listed.has_name(name):
             namesakes[name] = server
-    return namesakes | represented
+    return represented | namesakes
+
+
+def _meant_server(snapshot: Snapshot) -> str:
+    """Return the gossip name of the server that an agent is meant to be; empty for any other agent."""
+    registration = snapshot.agent.registration
+    return registration.name if registration and registration.role is Role.SERVER else ""
 
 
 def _clients_to_poll(
-    discovery: Discovery, region: str, listed: ListedAgents, server_nodes: Mapping[str, str]
+    discovery: Discovery, region: str, listed: ListedAgents, node_ids: Container[str], polled_servers: Container[str]
 ) -> Admitted:
-    """Return the clients that are neither listed nor the node of a server."""
-    node_ids = set(server_nodes.values())
-    unanswered_hosts = {
+    """Return the clients that are neither listed nor the node of a server.
+
+    ``node_ids`` are the node IDs that servers have reported. ``polled_servers`` are the gossip names of the servers
+    whose first polls have ended.
+    """
+    unpolled_hosts = {
         server.name: server.address.host
         for server in discovery.regions[region].servers
-        if server.address and server.registration.name not in server_nodes
+        if server.address and server.registration.name not in polled_servers
     }
     admitted: Admitted = {}
     for client, outcome in discovery.regions[region].admitted.items():
@@ -84,8 +94,8 @@ def _clients_to_poll(
             continue
         if listed.find(client.registration, discovery.agent_name(client.name, region), client.address):
             continue
-        # A node with the name of a server and another host is probably that server, whose first answer will tell.
-        if isinstance(outcome, Agent) and unanswered_hosts.get(client.own_name) not in (None, outcome.address.host):
+        # A node with the name of a server and another host is probably that server, whose first poll will tell.
+        if isinstance(outcome, Agent) and unpolled_hosts.get(client.own_name) not in (None, outcome.address.host):
             continue
         admitted[client] = outcome
     return admitted

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.trust import REFUSALS
+from nomad_exporter.discovery.trust import REFUSALS, Refusal
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -36,10 +36,12 @@ def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> I
             yield gap(message, failure_remedy(failure))
         elif not names and region.has_only_refused_servers:
             yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
-    if names:
-        for agent, refusal in discovery.refused:
-            if agent.name in names:
-                yield gap(f"The agent {agent.name} of {discovery.cluster} is refused.", REFUSALS[refusal])
+    if not names:
+        return
+    for region_name, region in discovery.regions.items():
+        for agent, outcome in region.admitted.items():
+            if isinstance(outcome, Refusal) and (name := discovery.agent_name(agent.name, region_name)) in names:
+                yield gap(f"The agent {name} of {discovery.cluster} is refused.", REFUSALS[outcome])
 
 
 def describe(discovery: Discovery) -> Iterator[str]:

@@ -22,7 +22,7 @@ OTHER_CLUSTER = Failure(
     "this address and the known servers belong to different Nomad clusters or regions",
     remedy=(
         "The known agents stay monitored. Correct the address of the seed, or the load balancer or DNS name behind "
-        "it. If you want to monitor the other cluster instead, restart the exporter."
+        "it. If you want to monitor the other cluster instead, remove the old seeds and restart the exporter."
     ),
 )
 
@@ -107,10 +107,14 @@ def _require_agreement(info: SeedInfo, answers: SeedAnswers) -> None:
 
 
 def _has_answering_server(discovery: Discovery, region: str, context: RoundContext) -> bool:
-    """Return whether a known server of a region still answers with its known ID, with or without a leader."""
+    """Return whether a known server of a region may still answer, with or without a leader."""
     for server, agent in known_servers(discovery, region, context):
         answer = context.identify(agent)
-        if answer and is_answer_of(server.registration, answer):
+        if isinstance(answer, Failure):
+            # A rejected token or a fault of the exporter hides the ID, but does not show that the server is gone.
+            if answer.proves_life or answer.is_own:
+                return True
+        elif is_answer_of(server.registration, answer):
             return True
     return False
 

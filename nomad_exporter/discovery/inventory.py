@@ -108,9 +108,9 @@ def _read_nodes(
     can_filter = all(_version(server) >= FILTER_VERSION for server in gossip if server.status == "alive")
     if seed.seed.filter and not can_filter:
         raise Unanswered(_TOO_OLD)
-    # The filter comes first. With a wrong filter, the whole list would otherwise be read in vain in every round.
-    selected = _matching(ask, seed.seed.filter) if seed.seed.filter else None
     only_name = seed.seed.only_node_name if can_filter else ""
+    # The filter comes first. With a wrong filter, the whole list would otherwise be read in vain in every round.
+    selected = _matching(ask, _with_name(seed.seed.filter, only_name)) if seed.seed.filter else None
     nodes: tuple[Node, ...] = (polled or ask(matching_nodes(_with_name("", only_name)))).listed
     everyone = frozenset(node.id for node in nodes)
     needs_lookup = _matching(ask, _with_name(_has_other_port(seed), only_name)) if can_filter else everyone

@@ -18,20 +18,20 @@ class Presence:
 
     answering: Mapping[Address, str] = field(default_factory=dict)
     """The ID of the discovered agent that still answers at each address."""
-    other_nodes: Mapping[Address, str] = field(default_factory=dict)
+    unexpected_nodes: Mapping[Address, str] = field(default_factory=dict)
     """The node ID that answers at an address in place of the discovered agent."""
     silent: frozenset[Address] = frozenset()
     """The addresses at which the monitored agent does not respond."""
 
     def is_answering(self, agent_id: str, address: Address | None) -> bool:
         """Return whether the agent with this Raft ID or node ID answers at an address."""
-        return address is not None and agent_id in (self.answering.get(address), self.other_nodes.get(address))
+        return address is not None and agent_id in (self.answering.get(address), self.unexpected_nodes.get(address))
 
 
 def find_presence(polled: Iterable[Snapshot]) -> Presence:
     """Return what the newest polls show."""
     answering = {}
-    other_nodes = {}
+    unexpected_nodes = {}
     silent = set()
     for snapshot in polled:
         address = snapshot.agent.address
@@ -40,10 +40,10 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
         if not snapshot.agent.is_discovered or not _responds(snapshot):
             continue
         if snapshot.other_agent:
-            other_nodes[address] = snapshot.other_agent.node_id
+            unexpected_nodes[address] = snapshot.other_agent.node_id
         elif not _may_be_stranger(snapshot):
             answering[address] = snapshot.agent.id
-    return Presence(answering, other_nodes, frozenset(silent))
+    return Presence(answering, unexpected_nodes, frozenset(silent))
 
 
 def _responds(snapshot: Snapshot) -> bool:

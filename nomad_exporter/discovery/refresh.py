@@ -30,7 +30,9 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
     regions = {}
     for name in region_names(before.seeds, seeds.infos.values()):
         region = before.regions.get(name, Region())
-        if name in seeds.rebuilt:
+        if not any(info.region == name for info in seeds.infos.values()):
+            region = Region()  # Its agents had the settings of a seed that now leads to another region.
+        elif name in seeds.rebuilt:
             # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
             region = replace(region, inventory=replace(region.inventory, clients=Clients()))
         try:

@@ -34,8 +34,8 @@ class DiscoveredAgent(NamedTuple):
     address: Address | None
     is_alive: bool = True
     is_selected: bool = True
-    """False for a client that the filter leaves to another exporter. No other agent gets the name of that client."""
-    until: float = inf
+    """False for a client that the filter leaves to another exporter. The client still reserves its name."""
+    drop_at: float = inf
     """When a server that died and was removed from gossip leaves the roster."""
     is_missing: bool = False
     """Whether the newest inventory lacks the agent."""
@@ -92,8 +92,8 @@ def _servers(
         elif servers.has_voter(registration):
             yield server._replace(is_alive=old is not None and old.is_alive)
         # Autopilot marks a dead server as "left", too. A server that leaves on purpose responds until it has left.
-        elif old and not old.is_alive and now < old.until and not _is_replaced(old, before, servers, now):
-            yield old._replace(registration=registration, until=min(old.until, now + LOST_SECONDS))
+        elif old and not old.is_alive and now < old.drop_at and not _is_replaced(old, before, servers, now):
+            yield old._replace(registration=registration, drop_at=min(old.drop_at, now + LOST_SECONDS))
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:

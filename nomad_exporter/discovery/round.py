@@ -66,11 +66,11 @@ class RoundContext:
             raise Unanswered(outcome)
         return outcome
 
-    def identify(self, agent: Agent) -> AgentSelf | None:
-        """Return an agent's answer to ``self``, waiting for at most half of the remaining time; None if it fails."""
+    def identify(self, agent: Agent) -> AgentSelf | Failure:
+        """Return an agent's answer to ``self``, or the failure. Wait for at most half of the remaining time."""
         try:
             with self.connect(agent) as wire:
                 answer: AgentSelf = self.with_half_the_time().ask(wire, SELF)
-        except Unanswered:
-            return None
+        except Unanswered as error:
+            return error.failure
         return answer

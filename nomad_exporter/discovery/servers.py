@@ -14,6 +14,7 @@ from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext
 from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
+from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Registration, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, ServerKey, is_same_server, server_key
 from nomad_exporter.nomad.sources import MEMBERS, SELF
@@ -117,7 +118,7 @@ class ServerSearch:
         alive = [server for server in servers if server.member.status == "alive"]
         for member, address in alive[:MAX_SERVERS]:
             agent = self._listed_agent(member, address) or self.seeds[0].admit(Role.SERVER, address)
-            answer = self.context.identify(agent) if isinstance(agent, Agent) else None
+            answer = self._ask(agent)
             if answer and is_answer_of(server_registration(member), answer):
                 return answer.voters
         return ()
@@ -169,7 +170,7 @@ class ServerSearch:
         return [address for address in guesses if address]
 
     def _listed_agent(self, member: Member, address: Address | None) -> Agent | None:
-        """Return the listed agent that stands for a server, whose name may or may not include the region."""
+        """Return the listed agent that is the same as a server, whose name may or may not include the region."""
         registration = server_registration(member)
         short_name = member.name.removesuffix(f".{member.region}")
         by_short_name = self.listed.find(registration, short_name, address)
@@ -177,8 +178,13 @@ class ServerSearch:
 
     def _identify(self, address: Address) -> AgentSelf | None:
         """Return who answers at the possible address of a server; None if nobody does, or if it is not trusted."""
-        agent = self.seeds[0].admit(Role.SERVER, address)
-        return self.context.identify(agent) if isinstance(agent, Agent) else None
+        return self._ask(self.seeds[0].admit(Role.SERVER, address))
+
+    def _ask(self, agent: Agent | Refusal) -> AgentSelf | None:
+        if isinstance(agent, Refusal):
+            return None
+        answer = self.context.identify(agent)
+        return answer if isinstance(answer, AgentSelf) else None
 
 
 def _join_gossip(reports: Iterable[Iterable[Member]]) -> list[Member]:

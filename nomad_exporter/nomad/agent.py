@@ -165,11 +165,6 @@ class Registration:
         return ("address", self.rpc_address), ("id", self.id)
 
     @property
-    def is_alive_in_gossip(self) -> bool:
-        """Whether the agent is a server that gossip calls alive."""
-        return self.status == "alive"
-
-    @property
     def is_given_up(self) -> bool:
         """Whether the servers have lost contact with the agent."""
         return self.status in ("failed", "left", "down", "disconnected")
@@ -199,7 +194,7 @@ class Agent:
     id: str = ""
     """The Raft ID or the node ID of a discovered agent. With another ID, it is another agent."""
     registration: Registration | None = field(default=None, compare=False)
-    """What the servers report about a discovered agent, or about the server that a listed agent stands for.
+    """What the servers report about a discovered agent. For a listed agent, about the server that it is meant to be.
 
     It is not compared, so that an agent keeps its connections and its polls when its status changes.
     """

@@ -7,7 +7,7 @@ not get the yes of the client.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
@@ -26,6 +26,8 @@ class KnownServers:
     """The names in gossip, such as ``s1.global``."""
     unnamed_voters: Mapping[str, list[str]] = field(default_factory=dict)
     """The addresses of the voters whose names are not known, by region."""
+    is_blind: bool = False
+    """Whether servers are monitored, but none of them has told any name."""
 
 
 NO_KNOWN_SERVERS = KnownServers()
@@ -40,7 +42,7 @@ def find_known_servers(fleet: Iterable[Snapshot]) -> Mapping[str, KnownServers]:
     return {cluster: _known_servers(servers) for cluster, servers in by_cluster.items()}
 
 
-def _known_servers(servers: Iterable[Snapshot]) -> KnownServers:
+def _known_servers(servers: Sequence[Snapshot]) -> KnownServers:
     names: set[str] = set()
     named: set[ServerKey] = set()
     voters: dict[ServerKey, tuple[str, str]] = {}
@@ -56,7 +58,8 @@ def _known_servers(servers: Iterable[Snapshot]) -> KnownServers:
     unnamed: dict[str, list[str]] = {}
     for region, address in sorted(voters[key] for key in voters.keys() - named):
         unnamed.setdefault(region, []).append(address)
-    return KnownServers(frozenset(names), unnamed)
+    has_server = any(Role.SERVER in snapshot.known_roles for snapshot in servers)
+    return KnownServers(frozenset(names), unnamed, is_blind=has_server and not names)
 
 
 def _reported_members(snapshot: Snapshot) -> list[Member]:
@@ -102,6 +105,9 @@ def client_quorum(client: Snapshot, servers: KnownServers) -> Verdict:
             f"name, too ({format_list(unnamed)})."
         )
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, _IDENTIFY_THE_VOTERS)
+    if servers.is_blind:
+        message = f"Do not stop: a client answers under the name {name}, but the names of the servers are not known."
+        return quorum_verdict(VerdictReason.UNKNOWN, message)
     return _NOT_A_VOTER
 
 

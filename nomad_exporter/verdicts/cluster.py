@@ -272,7 +272,7 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
         return next(filter(None, problems), safe)
     if cluster.is_out_of_reach:
         names = format_list(cluster.agents)
-        message = f"Gossip calls servers alive, but none of them answers at its discovered address: {names}."
+        message = f"Gossip reports no failure, but no server answers at its discovered address: {names}."
         return quorum_verdict(VerdictReason.UNKNOWN, message, LIST_THE_SERVERS)
     if cluster.servers and not cluster.has_leader and cluster.namesakes:
         name, agents = next(iter(cluster.namesakes.items()))

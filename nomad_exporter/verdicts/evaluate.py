@@ -11,6 +11,7 @@ from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.polling.attribution import is_answer_of
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.client_quorum import NO_KNOWN_SERVERS, KnownServers, client_quorum, find_known_servers
 from nomad_exporter.verdicts.live import live, polling_problem
@@ -26,6 +27,12 @@ CORRECT_ROLE = (
     "must not report Raft stats."
 )
 """The remedy if an agent is configured as a client and reports that it is a server."""
+
+CORRECT_ADDRESS = (
+    "If the server was just replaced, ask again in a minute. Otherwise compare the agent's name and address in the "
+    "configuration with nomad server members, and correct them."
+)
+"""The remedy if a listed agent has the name of one discovered server, and answers as another."""
 
 
 class AgentState(StrEnum):
@@ -183,6 +190,10 @@ def _quorum(
         cause = in_brackets(snapshot[SELF].failure)
         message = f"The agent has not yet reported its cluster in /v1/agent/self{cause}."
         return quorum_verdict(VerdictReason.UNKNOWN, message)
+    meant = snapshot.agent.registration
+    if meant and not is_answer_of(meant, server.view.agent_self):
+        message = f"Do not stop: the agent is meant to be {meant.name}, but another server answers at its address."
+        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, CORRECT_ADDRESS)
     return quorum(server.view, server.quorum_state, thresholds)
 
 

@@ -281,7 +281,7 @@ def _find_loss(views: Sequence[View], leading: View | None, thresholds: Threshol
     return Loss.LAGGING if any(keeps_up(view, leading, thresholds) is False for view in views) else None
 
 
-NO_RESPONSE_YET = "no response, although gossip says alive"
+NO_RESPONSE_YET = "no response, although gossip reports no failure"
 """Why a discovered server is unknown that has never answered: it may have just died, or listen elsewhere."""
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -17,7 +18,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
 
     Only unresponsive polls count as failed. Any HTTP status of Nomad and any TLS error is a response; what somebody
     else returns for the agent is not. If nothing was proven recently, the agent counts as live. So does a server that
-    gossip calls alive and that has never answered at its discovered address, because that address is only a guess.
+    has never answered at its discovered address, which is only a guess, until gossip says that the server has failed.
     """
     if problem := polling_problem(Question.LIVE, snapshot, now, thresholds):
         return problem
@@ -29,7 +30,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
         doubt = _doubt(snapshot, failures, thresholds)
         return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
     if may_listen_elsewhere(snapshot):
-        message = f"{_no_response(snapshot)}, but gossip calls the server alive, and its address is only a guess."
+        message = f"{_no_response(snapshot)}, but the server's address is a guess, and gossip reports no failure."
         return Verdict(Question.LIVE, VerdictReason.OK, message)
     failure = snapshot[HEALTH].failure
     message = f"{_no_response(snapshot)}."
@@ -43,9 +44,11 @@ _RESPONDING = Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.
 
 
 def may_listen_elsewhere(snapshot: Snapshot) -> bool:
-    """Return whether a server that gossip calls alive has never answered at the address that discovery guessed."""
+    """Return whether a server has never answered at the address that discovery guessed, and gossip knows no failure."""
     registration = snapshot.agent.registration
-    return _was_never_reached(snapshot) and registration is not None and registration.is_alive_in_gossip
+    if registration is None or registration.role is not Role.SERVER:
+        return False
+    return _was_never_reached(snapshot) and not registration.is_given_up
 
 
 def _was_never_reached(snapshot: Snapshot) -> bool:

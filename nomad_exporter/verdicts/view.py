@@ -132,12 +132,13 @@ class UnseenServer:
     keys: tuple[ServerKey, ...]
     """What can identify the server in a Raft configuration."""
     is_unresponsive: bool
-    is_alive_in_gossip: bool
+    is_given_up: bool
+    """Whether gossip says that the server has failed or left."""
 
     @property
     def is_lost(self) -> bool:
         """Whether the server is gone. Its address may be a wrong guess, so gossip must agree with the polls."""
-        return self.is_unresponsive and not self.is_alive_in_gossip
+        return self.is_unresponsive and self.is_given_up
 
 
 def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
@@ -149,7 +150,7 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
         agent=snapshot.agent.name,
         keys=registration.server_keys,
         is_unresponsive=is_unresponsive(snapshot),
-        is_alive_in_gossip=registration.is_alive_in_gossip,
+        is_given_up=registration.is_given_up,
     )
 
 

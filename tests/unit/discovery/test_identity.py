@@ -89,6 +89,28 @@ def test_client_gets_no_yes_under_the_name_of_the_only_server_before_any_server_
     assert verdict(watcher, "/health/quorum?agent=s1")["reason"] == "several_agents"
 
 
+def test_listed_server_with_the_name_of_another_server_gets_no_yes():
+    watcher = Watcher(listed=[Agent("s2", Address("http", "127.0.1.3", 4646))]).run(2)
+
+    assert verdict(watcher, "/health/quorum?agent=s2")["reason"] == "several_agents"
+    assert status(watcher, "/health/quorum?agent=s1") == 200
+
+
+def test_server_of_another_cluster_at_a_listed_address_hides_no_server_with_its_name():
+    watcher = Watcher(listed=[Agent("mine", Address("http", "127.0.1.200", 4646))])
+    redirect(watcher, "127.0.1.200", other_cluster())
+
+    assert watcher.run(2).names == f"mine {EVERYONE}"
+
+
+def test_client_with_the_name_of_a_server_that_never_answers_is_monitored():
+    watcher = Watcher()
+    watcher.join("s2", "127.0.1.103")
+    redirect(watcher, "127.0.1.2", "127.0.9.9")
+
+    assert watcher.run(2).agents["s2-new-s2"] == "127.0.1.103:4646"
+
+
 def test_client_has_one_name_in_all_metrics_also_after_it_is_no_longer_polled():
     watcher = Watcher()
     watcher.join("s1", "127.0.1.1", http=5656)
@@ -174,6 +196,26 @@ def test_machine_of_another_cluster_at_the_address_of_the_seed_is_not_the_seed()
     assert watcher.run(2).agents == before
     assert watcher.discovery.failure.reason == "other_agent"
     assert status(watcher, "/health/quorum?agent=s2") == 503
+
+
+def test_known_servers_that_reject_the_token_are_not_gone():
+    watcher = Watcher(seed(BALANCER))
+    redirect(watcher, BALANCER, "127.0.1.1")
+    before = watcher.run().agents
+    watcher.tamper = lambda *_: Reply(403, b"Permission denied")
+    redirect(watcher, BALANCER, other_cluster())
+
+    assert watcher.run(3).agents == before
+
+
+def test_region_is_forgotten_when_its_only_working_seed_is_followed_to_another_region():
+    watcher = Watcher(seed("127.0.9.9", region="global"), seed(BALANCER))
+    redirect(watcher, BALANCER, "127.0.1.1")
+    watcher.run()
+    watcher.cluster = other_cluster(region="east")[0].cluster
+    redirect(watcher, BALANCER, "127.0.2.1")
+
+    assert watcher.run(2).names == "s1.east s2.east s3.east"
 
 
 def test_rebuilt_cluster_is_followed_with_a_warning():
@@ -283,6 +325,24 @@ def test_only_a_server_at_a_port_that_cannot_be_guessed_is_out_of_reach(odd):
     assert status(watcher, "/health/ready?agent=s3") == 200
     assert status(watcher, "/health/ready?agent=s2") == (503 if odd else 200)
     assert status(watcher, "/health/quorum?agent=s1") == (503 if odd else 200)
+
+
+def test_silence_of_gossip_does_not_make_a_guessed_address_evidence():
+    watcher = Watcher(cluster=calm_cluster(2))
+    redirect(watcher, "127.0.1.2", "127.0.9.9")
+    lose_gossip(watcher.run(), "s1")
+
+    assert status(watcher.run(3), "/health/live?agent=s2") == 200
+
+
+def test_refused_agent_of_several_regions_is_not_restarted():
+    east = server_setups(1, region="east")
+    west = replace(server_setups(1, region="west", net=2)[0], retry_join=east[0].retry_join)
+    allow = ["127.0.1.0/24"]
+    watcher = Watcher(seed(allow=allow), seed("127.0.2.1", allow=allow), cluster=elected_cluster(*east, west)).run()
+
+    assert watcher.names == "s1.east"
+    assert status(watcher, "/health/live?agent=s1.west") == 200
 
 
 def test_cluster_whose_servers_were_never_reached_is_unknown_and_not_without_a_leader():

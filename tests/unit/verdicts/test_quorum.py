@@ -879,7 +879,7 @@ def test_restarted_server_is_unhealthy_until_a_newer_self_answer(failure: Failur
     fleet = {**cluster(3), "s2": restarted(2, 0.5, failure)}
     polled_again = {**fleet, "s2": apply(fleet["s2"], reading(SELF, self_answer(2, raft(1, 2, 3))))[0]}
 
-    assert safe(fleet) == {"s2"}
+    assert safe(confirmed(fleet, "s1", "s3")) == {"s2"}
     assert safe(polled_again) == {"s1", "s2", "s3"}
     assert safe({**cluster(3), "s2": restarted(2, 1.5, failure)}) == {"s1", "s2", "s3"}
 
@@ -914,7 +914,7 @@ def test_old_answer_does_not_prove_that_a_voter_still_stores_entries(ago: float,
     fleet["s2"] = after_poll(without(fleet["s2"], SELF), SELF, self_answer(2, raft(1, 2, 3)), ago)
     fleet["s2"] = after_poll(fleet["s2"], SELF, DENIED)
 
-    assert safe(fleet) == safe_agents
+    assert safe(confirmed(fleet, "s1", "s3")) == safe_agents
 
 
 # Agents that lie.
@@ -1027,18 +1027,19 @@ def test_trouble_begins_with_the_first_unhealthy_poll() -> None:
     assert safe(fleet) == {"s3"}
 
 
-def test_voter_that_is_unproven_after_an_election_may_not_stop_while_the_old_leader_still_counts() -> None:
+def test_voter_that_begins_to_lag_may_stop_only_after_the_others_were_confirmed() -> None:
     timeline = Timeline()
-    timeline.poll_all(0, 2)
-    timeline.poll_all(15, 2)
-    for number, at, index in ((3, 17, 2), (2, 18, 3)):  # The leader s1 died at second 16.
-        numbers = {"nomad.leader": int(number == 2), "raft.term": 3}
-        numbers |= {"raft.last_log_index": index, "raft.commit_index": index}
-        timeline.record(number, at, SELF, self_answer(number, raft(1, 2, 3), leader=2, numbers=numbers))
-    timeline.record(1, 15.5, SELF, self_answer(1, raft(1, 2, 3), numbers={"raft.last_log_index": 3, "raft.term": 2}))
+    timeline.poll_all(0, 20)
+    timeline.poll(1, 15, 30)  # The leader dies after this answer, before s3 has got the new entries.
+    timeline.record(3, 17, SELF, self_answer(3, raft(1, 2, 3)))
+    timeline.record(2, 17, SELF, self_answer(2, raft(1, 2, 3), numbers={"raft.term": 2, "raft.last_log_index": 30}))
 
-    assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
-    assert "not confirmed since then" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].message
+    assert "(not confirmed since then: s1, s2)" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].message
+    assert timeline.safe() == set()
+
+    for number in (1, 2):
+        timeline.record(number, 20, HEALTH, cluster(1)["s1"][HEALTH].answer)
+    assert timeline.safe() == {"s3"}
 
 
 def test_voter_that_refuses_connections_may_stop_at_once() -> None:
@@ -1064,6 +1065,13 @@ def test_client_gets_no_yes_under_the_name_of_a_server(name: str, region: str, r
     fleet = {**cluster(3, monitor=[1, 2]), name: client(name, region=region)}
 
     assert quorum(fleet, name).reason is reason
+
+
+def test_client_gets_no_yes_while_no_monitored_server_has_told_any_name() -> None:
+    fleet = {"s1": polled_server(1, DENIED, DENIED), "s3": client("s3")}
+
+    assert quorum(fleet, "s3").reason is VerdictReason.UNKNOWN
+    assert quorum({"s3": fleet["s3"]}, "s3").reason is VerdictReason.NOT_A_VOTER
 
 
 def test_client_gets_no_yes_while_a_voter_has_no_known_name() -> None:
