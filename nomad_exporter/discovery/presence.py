@@ -20,18 +20,24 @@ class Presence:
     """The ID of the discovered agent that still answers at each address."""
     unexpected_nodes: Mapping[Address, str] = field(default_factory=dict)
     """The node ID that answers at an address in place of the discovered agent."""
+    unexpected_servers: Mapping[Address, str] = field(default_factory=dict)
+    """The same for Raft IDs."""
     silent: frozenset[Address] = frozenset()
     """The addresses at which the monitored agent does not respond."""
 
     def is_answering(self, agent_id: str, address: Address | None) -> bool:
         """Return whether the agent with this Raft ID or node ID answers at an address."""
-        return address is not None and agent_id in (self.answering.get(address), self.unexpected_nodes.get(address))
+        if address is None:
+            return False
+        known = (self.answering, self.unexpected_nodes, self.unexpected_servers)
+        return any(ids.get(address) == agent_id for ids in known)
 
 
 def find_presence(polled: Iterable[Snapshot]) -> Presence:
     """Return what the newest polls show."""
     answering = {}
     unexpected_nodes = {}
+    unexpected_servers = {}
     silent = set()
     for snapshot in polled:
         address = snapshot.agent.address
@@ -39,11 +45,13 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
             silent.add(address)
         if not snapshot.agent.is_discovered or not _responds(snapshot):
             continue
-        if snapshot.other_agent:
-            unexpected_nodes[address] = snapshot.other_agent.node_id
+        if other := snapshot.other_agent:
+            unexpected_nodes[address] = other.node_id
+            if other.member:
+                unexpected_servers[address] = other.member.id
         elif not _may_be_stranger(snapshot):
             answering[address] = snapshot.agent.id
-    return Presence(answering, unexpected_nodes, frozenset(silent))
+    return Presence(answering, unexpected_nodes, unexpected_servers, frozenset(silent))
 
 
 def _responds(snapshot: Snapshot) -> bool:

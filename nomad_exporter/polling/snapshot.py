@@ -284,6 +284,12 @@ class Snapshot(Struct, frozen=True):
         return (self.agent.cluster, answer.leader_address) if answer and answer.leader_address else None
 
     @property
+    def own_leadership(self) -> Leadership | None:
+        """The leadership that followers report if this server leads; None if the agent does not count as a server."""
+        answer = self.server_answer
+        return (self.agent.cluster, answer.member.address) if answer and answer.member else None
+
+    @property
     def is_leader(self) -> bool:
         """Whether this server claims to lead."""
         answer = self.server_answer

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import NODES, SELF, SOURCES, Source
+from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, SOURCES, Source
 from nomad_exporter.nomad.sources.nodes import OWN_NAMES, NodeNames, Nodes
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
@@ -51,6 +51,7 @@ class Store(Generic[R]):
         self._polled_clusters: frozenset[str] = frozenset()
         # So that the leader of a server, and its followers, are found without a search through the fleet.
         self._peers: defaultdict[Leadership, set[AgentKey]] = defaultdict(set)
+        self._by_rpc_address: dict[Leadership, AgentKey] = {}
         self._last_activity = Instant(0.0, float("-inf"))
         self._is_stopped = False
         self._node_names: Mapping[tuple[str, str], NodeNames] = {}
@@ -73,6 +74,7 @@ class Store(Generic[R]):
             self._entries[agent.key] = Entry(snapshot, self._render(snapshot, reading.source, entry.rendered))
             if reading.source is SELF:
                 self._move(agent.key, entry.snapshot.leadership, snapshot.leadership)
+                self._index_address(entry.snapshot, snapshot)
             if reading.source.once_per_region and snapshot[reading.source].answer is reading.outcome:
                 self._clear(reading.source, self._others_in_region(snapshot))
             if snapshot.is_polled and not entry.snapshot.is_polled:
@@ -112,18 +114,27 @@ class Store(Generic[R]):
     def find_behind(self, agent: Agent) -> list[Agent]:
         """Return the servers that seem behind their leader since the newest answer of ``agent``.
 
-        A leader is behind, too, if it has not committed its own newest entry.
+        A leader is behind, too, if it has not committed its own newest entry, or has not answered since its election.
         """
         with self._lock:
             entry = self._entries.get(agent.key)
-            leader, peers = self._find_peers(entry.snapshot.leadership if entry else None)
+            leadership = entry.snapshot.leadership if entry else None
+            leader, peers = self._find_peers(leadership)
             if leader is None:
-                return []
+                return self._find_new_leader(leadership, agent)
             polled = peers if leader.agent == agent else [peer for peer in peers if peer.agent == agent]
             behind = [peer.agent for peer in polled if peer.replication.seems_behind(leader.replication)]
             if leader.agent == agent and leader.replication.needs_second_look:
                 behind.append(agent)
             return behind
+
+    def _find_new_leader(self, leadership: Leadership | None, follower: Agent) -> list[Agent]:
+        """Return the responding server that a follower names as its leader, without which no log can be compared."""
+        key = self._by_rpc_address.get(leadership) if leadership else None
+        entry = self._entries.get(key) if key and key != follower.key else None
+        if entry is None or entry.snapshot[SELF].failure or entry.snapshot[HEALTH].failure:
+            return []
+        return [entry.snapshot.agent]
 
     def is_first_peer(self, agent: Agent) -> bool:
         """Return whether ``agent`` is the first, by name, of the servers that reach their leader and keep up with it.
@@ -160,6 +171,13 @@ class Store(Generic[R]):
         if after:
             self._peers[after].add(key)
 
+    def _index_address(self, before: Snapshot | None, after: Snapshot) -> None:
+        """Record under which RPC address followers would name a server as their leader."""
+        if before and (old := before.own_leadership) and self._by_rpc_address.get(old) == after.agent.key:
+            del self._by_rpc_address[old]
+        if new := after.own_leadership:
+            self._by_rpc_address[new] = after.agent.key
+
     def replace(self, agents: Iterable[Agent]) -> None:
         """Replace the configured agents; an agent at the same address keeps its snapshot."""
         with self._lock:
@@ -170,8 +188,10 @@ class Store(Generic[R]):
             self._entries = entries
             self._index_names()
             self._peers.clear()
+            self._by_rpc_address.clear()
             for key, entry in self._entries.items():
                 self._move(key, None, entry.snapshot.leadership)
+                self._index_address(None, entry.snapshot)
             self._unpolled = self._count_unpolled()
             self._update_polled_clusters()
 

@@ -60,6 +60,8 @@ class ScheduledJob:
     recheck: float = RECHECK_SECONDS
     """The delay before the job is checked again, if it is not wanted."""
     is_running: bool = False
+    hastened_to: float = math.inf
+    """When the next run was asked for while this one ran."""
     is_removed: bool = False
 
 
@@ -98,14 +100,16 @@ class Timetable:
             scheduled.is_removed = True
 
     def hasten(self, name: str, due: float, ends_backoff: bool = False) -> None:
-        """Let the job ``name`` run at ``due`` if it is due later and does not run.
+        """Let the job ``name`` run at ``due`` if it is due later, or after its current run if that ends later.
 
         A job that was put off because it hung stays put off, unless ``ends_backoff`` is set.
         """
         scheduled = self._jobs.get(name)
-        if scheduled is None or scheduled.is_running or scheduled.due <= due:
+        if scheduled is None:
             return
-        if ends_backoff or not scheduled.hung_runs:
+        if scheduled.is_running:
+            scheduled.hastened_to = min(scheduled.hastened_to, due)
+        elif due < scheduled.due and (ends_backoff or not scheduled.hung_runs):
             scheduled.is_removed = True
             self._add(ScheduledJob(scheduled.job, due))
 
@@ -126,6 +130,9 @@ class Timetable:
         scheduled.is_running = False
         scheduled.hung_runs = scheduled.hung_runs + 1 if outcome is JobOutcome.HUNG else 0
         scheduled.due = next_due(scheduled.job, now, scheduled.hung_runs)
+        if not scheduled.hung_runs:
+            scheduled.due = min(scheduled.due, max(scheduled.hastened_to, now))
+        scheduled.hastened_to = math.inf
         if not scheduled.is_removed:
             self._push(scheduled)
         return skipped

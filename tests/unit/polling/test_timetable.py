@@ -129,6 +129,15 @@ def test_hastened_job_runs_once_more_and_keeps_its_phase() -> None:
     assert [at for at in simulation.runs["a"] if at > now] == pytest.approx([now + 1.0, usual], abs=0.1)
 
 
+def test_job_that_is_hastened_while_it_runs_runs_once_more() -> None:
+    simulation = Simulation([new_job("a", 15.0)], lambda _: (1.0, COMPLETED)).run(0.5)
+    (first,) = simulation.runs["a"]
+    simulation.timetable.hasten("a", first + 2.0)
+    simulation.run(3.0)
+
+    assert simulation.runs["a"] == pytest.approx([first, first + 2.0], abs=0.1)
+
+
 def test_job_that_hangs_is_not_hastened() -> None:
     simulation = Simulation([new_job("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
     runs = len(simulation.runs["a"])

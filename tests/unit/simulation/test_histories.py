@@ -49,6 +49,25 @@ REGRESSIONS = {
         clients=1,
         steps=(Step("drain", "c1"), Step("isolate", "c1", wait=70)),
     ),
+    "leader that commits nothing": History(
+        chance=13,
+        steps=(Step("fill_disk", "s1"), Step("fill_disk", "s2", wait=20)),
+    ),
+    "full disk of a follower that is polled just after its leader": History(
+        layout="server seed",
+        clients=1,
+        chance=97,
+        steps=(Step("fill_disk", "s1", wait=35),),
+    ),
+    "full disk while leaders change faster than they are polled": History(
+        clients=1,
+        chance=7,
+        steps=(Step("wait", wait=50), Step("fill_disk", "leader", wait=12), Step("fill_disk", "s2", wait=12)),
+    ),
+    "new server at the address of a dead one": History(
+        layout="server seed",
+        steps=(Step("replace_under_address", "s2", wait=60),),
+    ),
 }
 """Histories that once broke an invariant."""
 
