@@ -13,6 +13,9 @@ MAX_STEPS = 8
 WAITS = (0, 0, 1, 2, 4, 7, 12, 20, 20, 35, 50, 70)
 """Seconds after a step: within a poll, between polls, and beyond gossip's and discovery's delays."""
 
+ONLY_FOR_CLIENTS = ("claim_to_lead",)
+"""The actions whose target is a client, whatever the targets of their theme are."""
+
 
 class Theme(NamedTuple):
     """Actions that belong together, such as a fault and its repair, and what they are done to."""
@@ -33,7 +36,7 @@ THEMES = (
     Theme(("wipe", "replace_under_name", "replace_under_address", "move", "add_client"), "clients"),
     Theme(("drain", "isolate"), "clients"),
     Theme(("add_namesake_client", "add_namesake_client", "leave", "restart")),
-    Theme(("claim_to_lead",), "clients"),
+    Theme(("claim_to_lead", "claim_to_lead", "fill_disk")),
     Theme(("impersonate", "kill")),
     Theme(("break_gossip", "break_gossip", "restart")),
     Theme(("seed_leads_to_other_cluster", "seed_leads_to_other_region", "seed_leads_back")),
@@ -72,4 +75,5 @@ def _step(random: Random, theme: Theme, servers: int, clients: int) -> Step:
     server_names = ["s1", "leader", *(f"s{n}" for n in range(1, servers + 2))]
     client_names = [f"c{clients}", *(f"c{n}" for n in range(1, clients + 2))]
     names = {"servers": server_names, "clients": client_names, "all": [*server_names, "c1", "s1/client"]}
-    return Step(action, random.choice(names[theme.targets]), wait)
+    targets = "clients" if action in ONLY_FOR_CLIENTS else theme.targets
+    return Step(action, random.choice(names[targets]), wait)
