@@ -74,9 +74,11 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
         presence=presence,
         context=context,
     )
-    inventory = replace(inventory, servers=search.run(gossip), failure=seeds.conflicts.get(name, inventory.failure))
+    inventory = replace(inventory, servers=search.run(gossip))
     now = context.clock()
     roster = next_roster(region.roster, inventory, infos[0], presence, now.wall)
+    # A seed that leads elsewhere is a failure, but the known servers keep the roster up to date.
+    inventory = replace(inventory, failure=seeds.conflicts.get(name, inventory.failure))
     return Region(inventory, roster, region.succeeded if inventory.failure else now)
 
 

@@ -178,7 +178,9 @@ def _one_per_address(agents: Iterable[DiscoveredAgent], presence: Presence) -> I
     holders: dict[Address, DiscoveredAgent] = {}
     for agent in sorted(agents, key=claim_to_address, reverse=True):
         holder = holders.setdefault(agent.address, agent) if agent.address else agent
-        if holder is agent or (agent.role is Role.SERVER and agent.is_alive):
+        # The address of a server is a guess, so only gossip can say that the server has gone.
+        is_present_server = agent.role is Role.SERVER and (agent.is_alive or not agent.registration.is_given_up)
+        if holder is agent or is_present_server:
             yield agent
         elif agent.is_alive and agent.own_name != holder.own_name:
             # Thousands of clients may advertise one wrong address. Their polls must not flood the agent there.

@@ -64,6 +64,18 @@ REGRESSIONS = {
         chance=7,
         steps=(Step("wait", wait=50), Step("fill_disk", "leader", wait=12), Step("fill_disk", "s2", wait=12)),
     ),
+    "client that is replaced while the seed leads elsewhere": History(
+        layout="server seed",
+        clients=1,
+        steps=(Step("seed_leads_to_other_cluster"), Step("replace_under_name", "c1", wait=50)),
+    ),
+    "dead server that gossip calls alive at the address of its successor": History(
+        layout="server seed",
+        servers=5,
+        clients=1,
+        chance=87,
+        steps=(Step("replace_under_address", "s5"),),
+    ),
     "new server at the address of a dead one": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2", wait=60),),
