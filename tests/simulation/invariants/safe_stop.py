@@ -7,6 +7,7 @@ from collections.abc import Collection
 from math import inf
 
 from nomad_exporter.server.http import Response
+from nomad_sim.model import gossip
 from nomad_sim.model.agents import Agent, State
 from tests.simulation import limits
 from tests.simulation.datacenter import is_leaving
@@ -58,7 +59,7 @@ class SafeStop:
                 self._last_complete[id_] = now
             if is_connected and not raft.has_full_disk and not is_leaving(agent):
                 self._working.add(id_)
-            if id_ not in self._working or not datacenter.is_reachable(agent) or not self._follows_leader(agent):
+            if id_ not in self._working or not self._looks_healthy(agent):
                 self._troubles.setdefault(id_, []).append(now)
 
     def check(self, *, is_thorough: bool) -> None:
@@ -88,6 +89,12 @@ class SafeStop:
             at_address = [server for server in servers if address_of(server.setup) == entry.address]
             questions += [(entry.name, server) for server in at_address if server.setup.name != entry.name]
         return questions
+
+    def _looks_healthy(self, agent: Agent) -> bool:
+        """Return whether a server can be polled, follows a working leader, and is alive in everybody's gossip."""
+        views = [self._datacenter.world.server(name).gossip.members for name in self._datacenter.world.running()]
+        is_alive = all(members[agent.name].status == gossip.ALIVE for members in views if agent.name in members)
+        return is_alive and self._datacenter.is_reachable(agent) and self._follows_leader(agent)
 
     def _follows_leader(self, agent: Agent) -> bool:
         leader = self._datacenter.world.known_leader(agent.name)
