@@ -14,6 +14,7 @@ from tests.simulation.machines import address_of
 from tests.simulation.scene import Scene
 
 HEALTH = "/v1/agent/health"
+SELF = "/v1/agent/self"
 
 
 class _Subject(NamedTuple):
@@ -32,6 +33,8 @@ class Liveness:
         self._reachable: dict[str, Agent] = {}
         self._reachable_since: dict[_Subject, float] = {}
         self._findable_since: dict[_Subject, float] = {}
+        self._discovered: set[tuple[str, str]] = set()
+        """The name and the ID of each agent that discovery has ever found."""
 
     def observe(self) -> None:
         """Record the truth of this moment."""
@@ -40,6 +43,9 @@ class Liveness:
         self._reachable = {name: agent for name, agent in monitored.items() if self._datacenter.is_reachable(agent)}
         subjects = {_Subject(name, process_of(agent)): agent for name, agent in self._reachable.items()}
         self._reachable_since = {subject: self._reachable_since.get(subject, now) for subject in subjects}
+        for name, agent in self._reachable.items():
+            if (name, agent.setup.id) not in self._discovered and self._is_accepted(name, agent):
+                self._discovered.add((name, agent.setup.id))
         informants = self._informants()
         self._findable_since = {
             subject: self._findable_since.get(subject, now)
@@ -50,7 +56,9 @@ class Liveness:
     def check(self) -> None:
         """Raise Violation if a liveness probe would restart an agent that the exporter must know to be running."""
         for name, agent in self._reachable.items():
-            if self._has_been_polled(name, agent) or self._is_overdue(name, agent):
+            # With another ID, it is a new agent, even if it answers the polls of its predecessor.
+            is_known = self._is_listed(name) or (name, agent.setup.id) in self._discovered
+            if (is_known and self._has_been_polled(name, agent)) or self._is_overdue(name, agent):
                 response = self._scene.exporter.get(f"/health/live?agent={name}")
                 if response.status_code != 200:
                     raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
@@ -64,6 +72,15 @@ class Liveness:
         since = self._reachable_since[_Subject(name, process_of(agent))]
         answered = self._scene.exporter.first_answer(name, HEALTH, agent, since)
         return answered is not None and self._scene.now - answered > limits.TIMEOUT
+
+    def _is_accepted(self, name: str, agent: Agent) -> bool:
+        """Return whether the agent has answered a poll of self under this name, and is ready after that."""
+        since = self._reachable_since[_Subject(name, process_of(agent))]
+        answered = self._scene.exporter.first_answer(name, SELF, agent, since)
+        if answered is None or self._scene.now - answered < limits.OBSERVATION_INTERVAL:
+            return False
+        response = self._scene.exporter.get(f"/health/ready?agent={name}")
+        return response.status_code == 200
 
     def _is_overdue(self, name: str, agent: Agent) -> bool:
         """Return whether the exporter has had the documented time to find and to poll the agent."""
