@@ -24,6 +24,8 @@ class Presence:
     """The same for Raft IDs."""
     silent: frozenset[Address] = frozenset()
     """The addresses at which the monitored agent does not respond."""
+    never_reached: frozenset[str] = frozenset()
+    """The IDs of the discovered agents that do not respond, and have never done so."""
 
     def is_answering(self, agent_id: str, address: Address | None) -> bool:
         """Return whether the agent with this Raft ID or node ID answers at an address."""
@@ -39,10 +41,13 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
     unexpected_nodes = {}
     unexpected_servers = {}
     silent = set()
+    never_reached = set()
     for snapshot in polled:
         address = snapshot.agent.address
         if is_unresponsive(snapshot):
             silent.add(address)
+            if snapshot.agent.is_discovered and not snapshot.roles:
+                never_reached.add(snapshot.agent.id)
         if not snapshot.agent.is_discovered or not _responds(snapshot):
             continue
         if other := snapshot.other_agent:
@@ -51,7 +56,7 @@ def find_presence(polled: Iterable[Snapshot]) -> Presence:
                 unexpected_servers[address] = other.member.id
         elif not _may_be_stranger(snapshot):
             answering[address] = snapshot.agent.id
-    return Presence(answering, unexpected_nodes, unexpected_servers, frozenset(silent))
+    return Presence(answering, unexpected_nodes, unexpected_servers, frozenset(silent), frozenset(never_reached))
 
 
 def _responds(snapshot: Snapshot) -> bool:

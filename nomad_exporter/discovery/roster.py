@@ -67,6 +67,7 @@ def _key(registration: Registration) -> RosterKey:
 
 def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: Presence, now: float) -> Roster:
     """Return the roster after an inventory, with the servers first."""
+    before = _with_likely_successors(before, presence, now)
     servers = _servers(before, inventory.servers, seed.region, presence, now)
     clients = _clients(before, inventory.clients, seed, presence, now)
     agents = {agent.key: agent for agent in (*servers, *clients)}
@@ -75,6 +76,24 @@ def next_roster(before: Roster, inventory: Inventory, seed: SeedInfo, presence: 
     named = _with_names(list(_one_per_address(agents.values(), presence)), before, now)
     ordered = sorted(named, key=lambda agent: (agent.role is Role.CLIENT, agent.name))
     return {agent.key: agent for agent in ordered}
+
+
+def _with_likely_successors(roster: Roster, presence: Presence, now: float) -> Roster:
+    """Return the roster with a client counted as new if the client that holds its name has never responded.
+
+    The age of the agents on the first roster is not known. The exporter may have started during a replacement.
+    """
+    silent_names = {
+        agent.name
+        for agent in roster.values()
+        if agent.role is Role.CLIENT and agent.registration.id in presence.never_reached
+    }
+    successors = {
+        key: agent._replace(since=now)
+        for key, agent in roster.items()
+        if agent.since == -inf and agent.name != agent.own_name and agent.own_name in silent_names
+    }
+    return {**roster, **successors} if successors else roster
 
 
 def _servers(

@@ -74,6 +74,8 @@ class Replication:
     queue: Queue = Queue()
     uncommitted: tuple[Instant, Number] | None = None
     """The newest entry of a leader, and when it was reported, if the leader has committed nothing since then."""
+    delayed_index: Number | None = None
+    """The newest entry that this leader could not commit within a second; None if there was no such entry."""
     answered: Instant | None = None
     """When the newest answer arrived."""
 
@@ -93,6 +95,7 @@ class Replication:
             lagging_answers=(self.lagging_answers + is_compared) if is_lagging else 0,
             queue=self.queue.after(answer, at),
             uncommitted=self._find_uncommitted(stored, index, at) if answer.is_leader else None,
+            delayed_index=self._find_delayed_index() if answer.is_leader else None,
             answered=at,
         )
 
@@ -103,6 +106,9 @@ class Replication:
             return None
         has_committed = not self.commits or self.commits[-1][1] != committed
         return (at, stored) if has_committed or self.uncommitted is None else self.uncommitted
+
+    def _find_delayed_index(self) -> Number | None:
+        return self.uncommitted[1] if self.uncommitted and self.may_be_stalled else self.delayed_index
 
     def committed_before(self, poll: Instant) -> Number | None:
         """Return what the server had committed so long before a follower's ``poll`` that the follower must have it.
@@ -132,6 +138,10 @@ class Replication:
         sent, index = leader.uncommitted
         return self.stored < index and self.answered.since(sent) >= REPLICATION_SECONDS
 
+    def may_have_delayed(self, leader: Replication) -> bool:
+        """Return whether the server has not shown that it has the entry on which its ``leader`` was stalled."""
+        return leader.delayed_index is not None and (self.stored or 0) < leader.delayed_index
+
     @property
     def keeps_up(self) -> bool:
         """Whether the server stores and applies what its leader commits, as far as that is known."""
@@ -152,6 +162,9 @@ class Replication:
         """Whether this leader has a pending entry, and one more answer will show if it commits the entry."""
         if self.uncommitted is None or self.may_be_stalled:
             return False
+        first_seen, _ = self.uncommitted
+        if first_seen != self.answered:
+            return True  # The newest answer came too soon after the first one to show anything.
         # A busy leader nearly always has a pending entry, so a second look must not lead to a third.
         return len(self.commits) < 2 or self.commits[-1][0].since(self.commits[-2][0]) >= SECOND_LOOK_SECONDS
 

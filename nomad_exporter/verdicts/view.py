@@ -168,6 +168,8 @@ def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool 
         return False
     if replication.may_hang or replication.lagging_answers:
         return None
+    if leader and leader.replication and replication.may_have_delayed(leader.replication):
+        return None
     if replication.is_compared or server is leader:
         return True
     if leader is None or leader.replication is None:

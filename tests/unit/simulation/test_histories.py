@@ -76,6 +76,26 @@ REGRESSIONS = {
         chance=87,
         steps=(Step("replace_under_address", "s5"),),
     ),
+    "replaced server that gossip still calls alive": History(
+        layout="server seed",
+        clients=1,
+        chance=12,
+        steps=(Step("replace_under_address", "s2", wait=1), Step("replace_under_address", "s1")),
+    ),
+    "client that is replaced just before discovery starts": History(
+        layout="client seed",
+        steps=(Step("replace_under_name", "c1"), Step("widen_allow")),
+    ),
+    "full disk that stalled the leader until another voter returned": History(
+        clients=1,
+        chance=62,
+        steps=(Step("fill_disk", "leader"), Step("stop_if_safe", "s1", wait=20), Step("restart", "s1", wait=11)),
+    ),
+    "stalled leader whose regular poll comes too soon for a second look": History(
+        clients=2,
+        chance=62,
+        steps=(Step("fill_disk", "leader"), Step("stop_if_safe", "s1", wait=20), Step("restart", "s1", wait=7)),
+    ),
     "new server at the address of a dead one": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2", wait=60),),
