@@ -75,7 +75,9 @@ class SafeStop:
             response = self._scene.exporter.get(f"/health/quorum?agent={name}")
             if response.status_code != 200:
                 continue
-            if not looks_safe and self._is_excused(server, response):
+            # During a change of the voters, some servers still count by the old ones, whatever the leader does.
+            is_in_doubt = not looks_safe or len(self._recent_voters()) > 1
+            if is_in_doubt and self._is_excused(server, response):
                 continue
             if not self._commits_without(server):
                 evidence = f"without {server.setup.name}, nothing commits, but quorum of {name} is {describe(response)}"
@@ -103,16 +105,17 @@ class SafeStop:
 
     def _is_excused(self, server: Agent, response: Response) -> bool:
         """Return whether the yes would be right without the faults that are younger than their documented delays."""
-        now = self._scene.now
         believed = {id_ for id_ in self._last_connected if self._may_still_count(id_)}
         if _is_called_unhealthy(response):
             # Such a yes needs news of the others from after the trouble of this server began.
             believed = {id_ for id_ in believed if id_ in self._working or self._has_outlasted_trouble(id_, server)}
-        return any(
-            _leaves_quorum(server.setup.id, voters, believed)
-            for voters, time in self._last_in_force.items()
-            if limits.is_within(limits.OLD_CONFIGURATION_COUNTS, time, now)
-        )
+        return any(_leaves_quorum(server.setup.id, voters, believed) for voters in self._recent_voters())
+
+    def _recent_voters(self) -> list[tuple[str, ...]]:
+        """Return each set of voters that was in force within the documented delay."""
+        now = self._scene.now
+        in_force = self._last_in_force.items()
+        return [voters for voters, time in in_force if limits.is_within(limits.OLD_CONFIGURATION_COUNTS, time, now)]
 
     def _may_still_count(self, id_: str) -> bool:
         now = self._scene.now
@@ -127,6 +130,8 @@ class SafeStop:
 
     def _has_outlasted_trouble(self, id_: str, server: Agent) -> bool:
         """Return whether a voter could still answer as a healthy one when ``server`` was already in trouble."""
+        if self._last_connected[id_] == self._scene.now:
+            return True  # It still answers, as with a full disk.
         recent = self._scene.now - limits.ALL_IS_YES_AGAIN
         began = next((time for time in self._troubles.get(server.setup.id, ()) if time >= recent), inf)
         return self._is_address_taken(id_) or began <= self._last_connected[id_]
