@@ -16,6 +16,7 @@ from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.quorum import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, format_list
+from nomad_exporter.verdicts.view import is_unresponsive
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,9 @@ def _known_servers(servers: Sequence[Snapshot]) -> KnownServers:
         for member in _reported_members(snapshot):
             names.add(member.name)
             named.update(member_keys(member))
+    # The last answer of a dead server may have voters that were removed long ago.
+    responding = [snapshot for snapshot in servers if snapshot.server_answer and not is_unresponsive(snapshot)]
+    for snapshot in responding or servers:
         if answer := snapshot.server_answer:
             voters |= {server_key(voter): (answer.region, voter.address) for voter in answer.voters}
     unnamed: dict[str, list[str]] = {}

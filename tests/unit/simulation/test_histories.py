@@ -96,6 +96,17 @@ REGRESSIONS = {
         chance=62,
         steps=(Step("fill_disk", "leader"), Step("stop_if_safe", "s1", wait=20), Step("restart", "s1", wait=7)),
     ),
+    "dead server whose last answer has a voter that nobody knows any more": History(
+        layout="server seed",
+        clients=2,
+        chance=92,
+        steps=(
+            Step("stop_if_safe", "leader", wait=39),
+            Step("replace_under_name", "s1", wait=20),
+            Step("replace_under_address", "s1"),
+            Step("move", "s4"),
+        ),
+    ),
     "new server at the address of a dead one": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2", wait=60),),
