@@ -11,6 +11,7 @@ import asyncio
 import itertools
 import json
 import os
+import re
 import resource
 import ssl
 import subprocess
@@ -66,8 +67,18 @@ def write_config(folder: Path, port: int, agents: int, hanging: int = 0, ca: Pat
     return file
 
 
+def node_id(number: int) -> bytes:
+    """Return the node ID of the client with this number. A discovered client must answer with the ID of its node."""
+    return b"%08d-0000-4000-8000-000000000000" % number
+
+
+_ANY_NODE_ID = b"xxxxxxxx-0000-4000-8000-000000000000"
+"""The placeholder in the responses, which is as long as a node ID."""
+
+
 def _variants(status: int | None, body: bytes) -> Iterator[bytes]:
     """Yield a response to ``self`` with another number of goroutines each time, as real agents do; others repeat."""
+    body = re.sub(rb'(?<="node_id": ")[^"]+', _ANY_NODE_ID, body)
     for n in itertools.cycle(range(100, 200)):
         new = body.replace(b'"goroutines": "', b'"goroutines": "%d' % n)
         yield b"HTTP/1.1 %d OK\r\nContent-Length: %d\r\n\r\n%b" % (status or 0, len(new), new)
@@ -81,11 +92,15 @@ class _Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.WriteTransport, transport)
-        self._hangs = transport.get_extra_info("sockname")[0].startswith("127.2.")
+        host = transport.get_extra_info("sockname")[0]
+        self._hangs = host.startswith("127.2.")
+        _, _, high, low = map(int, host.split("."))
+        self._node_id = node_id(high * 250 + low - 1)
 
     def data_received(self, data: bytes) -> None:
         if not self._hangs:
-            self._transport.write(next(self._responses[data.split(b" ", 2)[1]]))
+            response = next(self._responses[data.split(b" ", 2)[1]])
+            self._transport.write(response.replace(_ANY_NODE_ID, self._node_id))
 
 
 def _context(certificate: str) -> ssl.SSLContext:

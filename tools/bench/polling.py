@@ -43,6 +43,8 @@ def measure_fleet(config: Path, seconds: float, *flags: str) -> Figures:
         with _probing(exporter.url) as probes:
             scrapes = [_scrape(exporter.url)[1] for _ in range(SCRAPES)]
             time.sleep(seconds)
+    if b'reason="other_agent"' in gzip.decompress(last):
+        raise RuntimeError("the exporter discarded answers of the fleet, so their cost was not measured")
     polls = sum(_values(last, "polls_total")) - sum(_values(first, "polls_total"))
     lateness = _values(last, "poll_lateness_seconds")
     return {

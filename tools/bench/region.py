@@ -10,14 +10,14 @@ from pathlib import Path
 from urllib.parse import parse_qsl
 
 from tests.support.recordings import situation
-from tools.bench.fleet import on_core
+from tools.bench.fleet import node_id, on_core
 from tools.bench.polling import Figures, measure_fleet
 
 CHURN_SECONDS = 5.0
 """How often nodes are replaced."""
 
 _NODE = (
-    b'{"ID":"%08d","Name":"c%d","Address":"127.1.%d.%d","Status":"ready","SchedulingEligibility":"eligible",'
+    b'{"ID":"%b","Name":"c%d","Address":"127.1.%d.%d","Status":"ready","SchedulingEligibility":"eligible",'
     b'"Drivers":"' + b"x" * 1300 + b'"}'  # As long as a real node.
 )
 
@@ -48,7 +48,7 @@ class _Region(ThreadingHTTPServer):
         first = self._churn * int((time.monotonic() - self._began) / CHURN_SECONDS)
         end = 0 if query.keys() & {"filter", "prefix"} else first + self._nodes
         rest, size = range(int(query.get("next_token", first)), end), int(query["per_page"])
-        page = b",".join(_NODE % (n, n, n // 250, n % 250 + 1) for n in rest[:size])
+        page = b",".join(_NODE % (node_id(n), n, n // 250, n % 250 + 1) for n in rest[:size])
         return b"[%b]" % page, {
             "X-Nomad-Index": first + 1,
             **({"X-Nomad-NextToken": rest[size]} if rest[size:] else {}),
