@@ -29,8 +29,9 @@ from nomad_exporter.config.watch import (
     reject_unsafe_reload,
 )
 from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer, job_name
-from nomad_exporter.discovery.fleet import node_names, whole_fleet, without_duplicates
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
+from nomad_exporter.discovery.node_names import node_names
 from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable
 from dataclasses import replace
 
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.discovery.node_names import name_nodes
 from nomad_exporter.discovery.roster import DiscoveredAgent
 from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources.nodes import NodeNames, possible_names
+from nomad_exporter.nomad.sources.nodes import possible_names
 from nomad_exporter.polling.snapshot import Snapshot
 
 
@@ -31,7 +32,7 @@ def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: It
         servers = _servers_to_poll(discovery, name, own_listed)
         clients = _clients_to_poll(discovery, name, own_listed, set(server_nodes.values()), polled_servers)
         admitted = servers | clients
-        names = _node_names(discovery, name, own_listed, server_nodes, admitted)
+        names = name_nodes(discovery, name, own_listed, server_nodes, admitted)
         regions[name] = replace(region, admitted=admitted, node_names=names)
         listed_servers |= _listed_servers(discovery, name, own_listed)
     return replace(discovery, regions=regions, listed_servers=listed_servers)
@@ -101,44 +102,6 @@ def _clients_to_poll(
     return admitted
 
 
-def _node_names(
-    discovery: Discovery, name: str, listed: ListedAgents, server_nodes: Mapping[str, str], admitted: Admitted
-) -> NodeNames:
-    """Return the names of the nodes of a region, so that a discovered client has one name in all metrics."""
-    region = discovery.regions[name]
-    server_names = frozenset(discovery.agent_name(server.name, name) for server in region.servers)
-    by_id = {}
-    for node_id, server in _nodes_of_servers(discovery, name, server_nodes).items():
-        by_id[node_id] = discovery.agent_name(server.name, name)
-    for client in region.roster.values():
-        if client.role is Role.SERVER or client.registration.id in by_id:
-            continue
-        label = discovery.agent_name(client.name, name)
-        is_listed = client not in admitted and listed.find(client.registration, label, client.address)
-        by_id[client.registration.id] = client.name if is_listed else label
-    return NodeNames(by_id, server_names, suffix=discovery.agent_name("", name))
-
-
-def _nodes_of_servers(discovery: Discovery, name: str, server_nodes: Mapping[str, str]) -> dict[str, DiscoveredAgent]:
-    """Return the servers that are also clients, by their node IDs."""
-    region = discovery.regions[name]
-    if not region.servers:
-        return {}
-    seed = discovery.seeds_of(name)[0]
-    by_node_id = {}
-    unanswered = {}
-    for server in region.servers:
-        if server.registration.name not in server_nodes:
-            unanswered[server.own_name] = server
-        elif node_id := server_nodes[server.registration.name]:
-            by_node_id[node_id] = server
-    for node in region.inventory.clients.nodes:
-        namesake = unanswered.get(node.name)
-        if namesake and namesake.address == region.inventory.clients.address(node, seed):
-            by_node_id[node.id] = unanswered.pop(node.name)
-    return by_node_id
-
-
 def whole_fleet(listed: Iterable[Agent], discoveries: Collection[Discovery]) -> tuple[Agent, ...]:
     """Return the listed agents with what discovery has learned about them, then the discovered agents."""
     discovered = {agent.key: agent for discovery in discoveries for agent in discovery.agents}
@@ -159,12 +122,3 @@ def _completed(agent: Agent, seed: Agent | None, server: DiscoveredAgent | None)
         # A seed that is also monitored uses the TLS server name that discovery found.
         agent = replace(agent, tls=seed.tls)
     return replace(agent, registration=server.registration) if server else agent
-
-
-def node_names(discoveries: Iterable[Discovery]) -> Mapping[tuple[str, str], NodeNames]:
-    """Return the names of the nodes by cluster and region."""
-    return {
-        (discovery.cluster, name): region.node_names
-        for discovery in discoveries
-        for name, region in discovery.regions.items()
-    }

@@ -9,7 +9,8 @@ from types import SimpleNamespace
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
-from nomad_exporter.discovery.fleet import node_names, whole_fleet, without_duplicates
+from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
+from nomad_exporter.discovery.node_names import node_names
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
