@@ -939,7 +939,7 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_failing[3m])
-        for: 30m
+        for: 20m
         labels:
           severity: warning
         annotations:
