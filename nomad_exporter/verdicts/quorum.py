@@ -323,8 +323,10 @@ def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
     """
     if server.is_dead or not any(server.is_view_of(voter) for voter in state.evidence):
         return None
-    # A voter also stops counting because of what others report, as when it cannot be compared with a new leader yet.
-    began = _latest([server.changed_at, state.changed_at])
+    began = server.changed_at
+    if server.is_healthy:
+        # It may have stopped counting because of what others report, such as a new leader to compare it with.
+        began = _latest([began, state.changed_at])
     if began is None:
         return None
     outdated = [voter for voter, at in state.confirmed_at.items() if at is None or at.since(began) < 0]
