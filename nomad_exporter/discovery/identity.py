@@ -9,7 +9,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.roster import DiscoveredAgent
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext, Unanswered
 from nomad_exporter.discovery.seeds import SeedInfo, ask_seed
@@ -126,11 +125,11 @@ def known_servers(discovery: Discovery, region: str, context: RoundContext) -> l
     """
     if region not in discovery.regions:
         return []
-    listed = ListedAgents(context.listed, context.polled)
     servers = []
     for server in sorted(discovery.regions[region].servers, key=lambda server: not server.is_alive):
         name = discovery.agent_name(server.name, region)
-        agent = listed.find(server.registration, name, server.address) or discovery.regions[region].admitted.get(server)
+        listed = context.listed_agents.find(server.registration, name, server.address)
+        agent = listed or discovery.regions[region].admitted.get(server)
         if isinstance(agent, Agent):
             servers.append((server, agent))
     return servers[:MAX_SERVERS]

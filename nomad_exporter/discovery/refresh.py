@@ -9,7 +9,6 @@ from functools import partial
 from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions
 from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
 from nomad_exporter.discovery.inventory import Clients, Inventory, read_clients
-from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.presence import find_presence
 from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.round import RoundContext, Unanswered
@@ -53,10 +52,7 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
         raise Unanswered(seeds.conflicts[name])  # Nothing shows which of the clusters is meant.
     answering = [info for info in infos if info.address not in seeds.failures]
     own_ids = region.server_ids.union(*(info.server_ids for info in answering))
-    listed = ListedAgents(context.listed, context.polled)
-    seed_addresses = {info.address for info in infos}
-    servers = [agent for _, agent in known_servers(before, name, context) if agent.address not in seed_addresses]
-    candidates = [*(info.seed.agent for info in answering), *servers]
+    candidates = [info.seed.agent for info in answering] + _servers_besides_seeds(before, name, infos, context)
     try:
         gossip, inventory = _best_inventory(candidates, infos[0], region, own_ids, context)
     except Unanswered:
@@ -70,7 +66,6 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
         answers=[info.answer for info in answering],
         known=region.inventory.servers,
         own_ids=own_ids | server_identifiers(gossip),
-        listed=listed,
         presence=presence,
         context=context,
     )
@@ -80,6 +75,14 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
     # A seed that leads elsewhere is a failure, but the known servers keep the roster up to date.
     inventory = replace(inventory, failure=seeds.conflicts.get(name, inventory.failure))
     return Region(inventory, roster, region.succeeded if inventory.failure else now)
+
+
+def _servers_besides_seeds(
+    discovery: Discovery, region: str, seeds: Sequence[SeedInfo], context: RoundContext
+) -> list[Agent]:
+    """Return the known servers of a region that a round can ask after the seeds."""
+    seed_addresses = {seed.address for seed in seeds}
+    return [agent for _, agent in known_servers(discovery, region, context) if agent.address not in seed_addresses]
 
 
 def _failure_of_own_seed(discovery: Discovery, region: str, seeds: SeedAnswers) -> Failure:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any
 
 from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
@@ -32,7 +34,7 @@ class Unanswered(Exception):
 _NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to discover all agents")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class RoundContext:
     """What one round of discovery works with. Durations are in seconds."""
 
@@ -47,6 +49,11 @@ class RoundContext:
     """The monitored agents of the cluster."""
     max_age: float = 0.0
     """How old a polled list of nodes may be for the round to use it."""
+
+    @cached_property
+    def listed_agents(self) -> ListedAgents:
+        """The ``listed`` agents, with what they have answered."""
+        return ListedAgents(self.listed, self.polled)
 
     def with_half_the_time(self) -> RoundContext:
         """Return the context with half of its remaining time, so that an agent that hangs leaves time for others."""

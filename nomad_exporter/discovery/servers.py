@@ -10,7 +10,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext
 from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
@@ -74,7 +73,6 @@ class ServerSearch:
     """The result of the round before."""
     own_ids: frozenset[str]
     """The IDs of the servers that belong to the region. No other server is a witness."""
-    listed: ListedAgents
     presence: Presence
     context: RoundContext
 
@@ -173,8 +171,8 @@ class ServerSearch:
         """Return the listed agent that is the same as a server, whose name may or may not include the region."""
         registration = server_registration(member)
         short_name = member.name.removesuffix(f".{member.region}")
-        by_short_name = self.listed.find(registration, short_name, address)
-        return by_short_name or self.listed.find(registration, member.name, address)
+        listed = self.context.listed_agents
+        return listed.find(registration, short_name, address) or listed.find(registration, member.name, address)
 
     def _identify(self, address: Address) -> AgentSelf | None:
         """Return who answers at the possible address of a server; None if nobody does, or if it is not trusted."""
