@@ -128,8 +128,15 @@ class Replication:
         return is_behind and not self.lagging_answers
 
     def has_stored(self, leader: Replication) -> bool:
-        """Return whether the server has what its ``leader`` had committed when the leader first answered."""
-        return self.stored is not None and bool(leader.commits) and self.stored >= leader.commits[0][1]
+        """Return whether the server has what its ``leader`` had committed at about the time of the server's answer.
+
+        If the leader did not answer at that time, its next answer counts, or else its newest one.
+        """
+        if self.stored is None or self.answered is None or not leader.commits:
+            return False
+        recent = [index for at, index in leader.commits if self.answered.since(at) < REPLICATION_SECONDS]
+        _, newest = leader.commits[-1]
+        return self.stored >= (recent[0] if recent else newest)
 
     def lacks_entries_of(self, leader: Replication) -> bool:
         """Return whether the server has not stored what its stalled ``leader`` has sent long before."""

@@ -122,11 +122,22 @@ class Store(Generic[R]):
             leader, peers = self._find_peers(leadership)
             if leader is None:
                 return self._find_new_leader(leadership, agent)
-            polled = peers if leader.agent == agent else [peer for peer in peers if peer.agent == agent]
-            behind = [peer.agent for peer in polled if peer.replication.seems_behind(leader.replication)]
+            if leader.agent == agent:
+                followers = [*peers, *self._find_leaderless(leader)]
+            else:
+                followers = [peer for peer in peers if peer.agent == agent]
+            behind = [each.agent for each in followers if each.replication.seems_behind(leader.replication)]
             if leader.agent == agent and leader.replication.needs_second_look:
                 behind.append(agent)
             return behind
+
+    def _find_leaderless(self, leader: Snapshot) -> list[Snapshot]:
+        """Return the voters of a leader that reach a leader, but knew none when they last answered ``self``."""
+        answer = leader.server_answer
+        voters = answer.voters if answer else ()
+        keys = [self._by_rpc_address.get((leader.agent.cluster, voter.address)) for voter in voters]
+        servers = [self._entries[key].snapshot for key in keys if key]
+        return [server for server in servers if server.leadership is None and server.reaches_leader]
 
     def _find_new_leader(self, leadership: Leadership | None, follower: Agent) -> list[Agent]:
         """Return the responding server that a follower names as its leader, without which no log can be compared."""

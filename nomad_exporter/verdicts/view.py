@@ -174,7 +174,8 @@ def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool 
         return True
     if leader is None or leader.replication is None:
         return thresholds.autopilot or thresholds.trust_gossip or None
-    # The first answers after a start are of one moment: a server that has less is behind, or its leader is busy.
+    # The answer came right after the exporter's start, or during an election. A server that has less than its leader
+    # is behind, or its leader is busy.
     return replication.has_stored(leader.replication) or None
 
 

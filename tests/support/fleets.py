@@ -230,7 +230,7 @@ class Timeline:
         self._store: Store[None] = Store(self._agents.values(), lambda *_: None)
         self._at = 0.0
 
-    def poll(self, number: int, at: float, index: int, leader: int = 1, **stats: int) -> None:
+    def poll(self, number: int, at: float, index: int, leader: int | None = 1, **stats: int) -> None:
         """Poll a server at second ``at``: it reports ``index`` as its newest entry, and ``stats`` of raft besides.
 
         All servers are polled for their health then, and are healthy.

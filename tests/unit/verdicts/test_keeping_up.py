@@ -128,6 +128,21 @@ def test_first_answers_prove_nothing_about_a_voter_that_seems_behind() -> None:
     assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
 
 
+def test_answer_during_an_election_is_compared_with_the_next_answer_of_the_leader() -> None:
+    timeline = Timeline()
+    for at in (0, 15):
+        timeline.poll_all(at, 100)
+    timeline.poll(3, 20, 100, leader=None)
+    timeline.poll(1, 25, 104)
+    timeline.poll(2, 26, 104)
+
+    assert timeline.safe() == {"s3"}
+    assert timeline.behind(1) == ["s3"]
+
+    timeline.poll(3, 27, 104)
+    assert timeline.safe() == ALL
+
+
 def test_snapshot_counts_as_stored() -> None:
     # A follower with a new disk that caught up by a snapshot has an empty log until the next write.
     timeline = Timeline()
