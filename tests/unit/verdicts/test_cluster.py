@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from msgspec import structs
 
 from nomad_exporter.clock import Instant
+from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.polling.snapshot import Snapshot
@@ -219,6 +220,17 @@ def test_dead_group_still_conflicts() -> None:
 
     assert state({**cluster(3), "x7": dead(lost)}, at=AT + 5).status is ClusterStatus.CONFLICTING
     assert state({**cluster(3), "x7": after_poll(lost, SELF, REFUSED)}).status is ClusterStatus.CONFLICTING
+
+
+@pytest.mark.parametrize(("in_gossip", "status"), [("alive", ClusterStatus.CONFLICTING), ("failed", ClusterStatus.OK)])
+def test_discovered_server_of_an_earlier_cluster_conflicts_until_gossip_gives_it_up(
+    in_gossip: str, status: ClusterStatus
+) -> None:
+    lost = dead(polled_server(7, self_answer(7, raft(7, 8, 9)), gossip(7, 8, 9), "x7"))
+    registration = Registration(Role.SERVER, "id-7", "s7.global", status=in_gossip)
+    discovered = structs.replace(lost, agent=replace(lost.agent, is_discovered=True, registration=registration))
+
+    assert state({**cluster(3), "x7": discovered}).status is status
 
 
 def test_agent_added_by_a_reload_does_not_count_until_polled() -> None:
