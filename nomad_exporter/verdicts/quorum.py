@@ -138,15 +138,20 @@ class QuorumState:
         )
 
     def _evidence_about(self, server: View) -> list[Evidence]:
-        keys = member_keys(server.agent_self.member) if server.agent_self.member else ()
+        member = server.agent_self.member
+        if member is None:
+            return []
+        # A successor may run under the server's name at an address that is not monitored. The user may mean that one.
+        keys = (*member_keys(member), ("name", member.name))
         return [evidence for key in keys for evidence in self._evidence_by_key.get(key, ())]
 
     @cached_property
     def _evidence_by_key(self) -> Mapping[ServerKey, Sequence[Evidence]]:
-        """The evidence by what identifies a voter among the members of gossip."""
+        """The evidence by what identifies a voter among the members of gossip, and by the voter's name."""
         evidence_by_key: dict[ServerKey, list[Evidence]] = defaultdict(list)
         for voter, evidence in self.evidence.items():
             evidence_by_key[server_key(voter)].append(evidence)
+            evidence_by_key["name", self.names[voter]].append(evidence)
         return evidence_by_key
 
 

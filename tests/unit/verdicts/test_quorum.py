@@ -307,6 +307,15 @@ def old_raft(*voters: int, host: str = "10.0.0.{}") -> tuple[RaftServer, ...]:
     return tuple(RaftServer("Voter", address, address) for address in addresses)
 
 
+def test_dead_server_gets_no_yes_while_its_unmonitored_successor_is_needed() -> None:
+    successor = member(4, name="s3.global")
+    members = Members((member(1), member(2, "failed"), successor))
+    leader = polled_server(1, self_answer(1, raft(1, 2, 4)), members)
+    fleet = with_autopilot({"s1": leader, "s3": dead(cluster(3)["s3"])}, autopilot(1, 4, unhealthy=[2]))
+
+    assert reasons(fleet, WITH_AUTOPILOT)["s3"] is VerdictReason.WOULD_LOSE_QUORUM
+
+
 def test_raft_protocol_2_identifies_voters_by_address() -> None:
     members = Members(tuple(member(number, id="") for number in (1, 2, 3)))
     fleet = {
