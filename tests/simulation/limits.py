@@ -22,11 +22,17 @@ REPLACED_AGENT_COUNTS = POLL_INTERVAL
 FULL_DISK_COUNTS = POLL_INTERVAL + 2.0
 """How long a server may still count as a healthy voter after the first Raft entry that it could not store."""
 
-RECOVERY_IS_NOTICED = MAX_BACKOFF + TIMEOUT
-"""How long a known agent that has started or recovered may still be "not live"."""
+START_IS_NOTICED = HEALTH_INTERVAL
+"""How long a known agent that has started again may still be "not live"."""
+
+END_OF_HANG_IS_NOTICED = MAX_BACKOFF + TIMEOUT
+"""The same if polls of the agent have timed out, so that the next poll was put off."""
 
 NEW_AGENT_IS_FOUND = 45.0
-"""How long a new or moved agent may be unknown or "not live" after the servers have learned its address."""
+"""How long a new agent or a moved client may be unknown or "not live" after the servers have learned its address."""
+
+MOVED_SERVER_IS_FOUND = POLL_INTERVAL + 1.0
+"""How long a known server may be "not live" after gossip has learned its new address."""
 
 ALL_IS_YES_AGAIN = 90.0
 """The time from the moment at which the cluster is whole again until every verdict is yes."""

@@ -9,6 +9,7 @@ from tests.simulation import limits
 from tests.simulation.actions import end_all_faults, take_step
 from tests.simulation.history import History
 from tests.simulation.invariants.liveness import Liveness
+from tests.simulation.invariants.metrics import check_metrics
 from tests.simulation.invariants.readiness import Readiness
 from tests.simulation.invariants.recovery import find_no, is_whole
 from tests.simulation.invariants.safe_stop import SafeStop
@@ -81,10 +82,10 @@ class Play:
             self._report(str(step))
             take_step(self.scene, step)
             self._pass(max(step.wait, MIN_STEP_SECONDS))
+            check_metrics(self.scene)
             if not self._may_follow_other_cluster:
                 self._safe_stop.check(is_thorough=True)
-        for target in ("/metrics", "/"):
-            self.scene.exporter.get(target)
+        self.scene.exporter.get("/")
 
     def _recover(self) -> bool:
         """End the faults and wait for every verdict to be yes. Return False if the cluster does not become whole."""

@@ -43,13 +43,15 @@ class Scene:
     def monitored(self) -> dict[str, Agent]:
         """Return the agents that the configuration asks the exporter to monitor, by the names that probes use.
 
-        A listed name means the agent at the listed address. A client that shares its name with a server is left out.
+        A listed name means the agent at the listed address. A client that shares its name with a server is left out,
+        also after the server is gone: a dead server keeps its name for as long as it is monitored.
         """
         configuration = self.configuration
         monitored = {}
         if configuration.seeds:
             for name, agent in self.datacenter.named().items():
-                is_wanted = agent.server or not configuration.is_beside_server
+                has_name_of_server = agent.setup.member in self.datacenter.world.agents
+                is_wanted = agent.server or not (configuration.is_beside_server or has_name_of_server)
                 if is_wanted and configuration.trusts(agent.setup.host) and not configuration.listed_address(name):
                     monitored[name] = agent
         for agent in self.datacenter.agents():

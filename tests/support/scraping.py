@@ -48,8 +48,9 @@ class Verdict:
 
 @dataclass(frozen=True)
 class Scrape:
-    """The verdicts of all agents, requested between two scrapes of the metrics, one of which shows the same state.
+    """The verdicts of all agents, requested between two scrapes of the metrics.
 
+    One of the two scrapes shows the same state as a verdict, unless the state changed twice in between.
     ``began`` and ``ended`` are Unix times.
     """
 
@@ -76,8 +77,13 @@ class Scrape:
 
 def page(pool: HTTPConnectionPool) -> Page:
     """Scrape the metrics."""
+    return parse_page(pool.request("GET", "/metrics").data.decode())
+
+
+def parse_page(text: str) -> Page:
+    """Return the samples in a response of ``/metrics``."""
     samples: dict[str, list[tuple[Mapping[str, str], float]]] = {}
-    for line in pool.request("GET", "/metrics").data.decode().splitlines():
+    for line in text.splitlines():
         if line.startswith("nomad_"):
             series, _, value = line.rpartition(" ")
             name, _, labels = series.partition("{")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import NamedTuple
 
 from nomad_sim.model import gossip
@@ -33,8 +34,10 @@ class Liveness:
         self._reachable: dict[str, Agent] = {}
         self._reachable_since: dict[_Subject, float] = {}
         self._findable_since: dict[_Subject, float] = {}
-        self._discovered: set[tuple[str, str]] = set()
-        """The name and the ID of each agent that discovery has ever found."""
+        self._discovered: dict[tuple[str, str], str] = {}
+        """The address at which discovery last found each agent, by the name and the ID of the agent."""
+        self._last_hang: dict[str, float] = {}
+        """When a poll of each address would last have timed out."""
 
     def observe(self) -> None:
         """Record the truth of this moment."""
@@ -44,8 +47,13 @@ class Liveness:
         subjects = {_Subject(name, process_of(agent)): agent for name, agent in self._reachable.items()}
         self._reachable_since = {subject: self._reachable_since.get(subject, now) for subject in subjects}
         for name, agent in self._reachable.items():
-            if (name, agent.setup.id) not in self._discovered and self._is_accepted(name, agent):
-                self._discovered.add((name, agent.setup.id))
+            address = address_of(agent.setup)
+            if self._discovered.get((name, agent.setup.id)) != address and self._is_accepted(name, agent):
+                self._discovered[name, agent.setup.id] = address
+        listed = {entry.address for entry in self._scene.configuration.listed}
+        for address in listed.union(self._discovered.values()):
+            if self._hangs(address):
+                self._last_hang[address] = now
         informants = self._informants()
         self._findable_since = {
             subject: self._findable_since.get(subject, now)
@@ -58,10 +66,14 @@ class Liveness:
         for name, agent in self._reachable.items():
             # With another ID, it is a new agent, even if it answers the polls of its predecessor.
             is_known = self._is_listed(name) or (name, agent.setup.id) in self._discovered
-            if (is_known and self._has_been_polled(name, agent)) or self._is_overdue(name, agent):
-                response = self._scene.exporter.get(f"/health/live?agent={name}")
-                if response.status_code != 200:
-                    raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
+            must_be_live = (is_known and self._has_been_polled(name, agent)) or self._is_overdue(name, agent)
+            if not must_be_live and not self._is_return_overdue(name, agent):
+                continue
+            response = self._scene.exporter.get(f"/health/live?agent={name}")
+            # An agent that was dropped while it was away has to be found again, like a new one.
+            is_dropped = response.status_code == 404 and not must_be_live
+            if response.status_code != 200 and not is_dropped:
+                raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
 
     def known_servers(self) -> list[Agent]:
         """Return the servers that the exporter has polled, and still reaches."""
@@ -83,10 +95,31 @@ class Liveness:
         return response.status_code == 200
 
     def _is_overdue(self, name: str, agent: Agent) -> bool:
-        """Return whether the exporter has had the documented time to find and to poll the agent."""
+        """Return whether the exporter has had the documented time to find and to poll a new agent."""
         since = self._findable_since.get(_Subject(name, process_of(agent)))
-        limit = limits.RECOVERY_IS_NOTICED if self._is_listed(name) else limits.NEW_AGENT_IS_FOUND
-        return since is not None and not limits.is_within(limit, since, self._scene.now)
+        return since is not None and not limits.is_within(limits.NEW_AGENT_IS_FOUND, since, self._scene.now)
+
+    def _is_return_overdue(self, name: str, agent: Agent) -> bool:
+        """Return whether the exporter has had the documented time to notice that a known agent is back."""
+        subject = _Subject(name, process_of(agent))
+        address = address_of(agent.setup)
+        found_at = self._discovered.get((name, agent.setup.id))
+        if self._is_listed(name) or found_at == address:
+            since = self._reachable_since[subject]
+            last_hang = self._last_hang.get(address, -inf)
+            has_hung = limits.is_within(limits.END_OF_HANG_IS_NOTICED, last_hang, since)
+            limit = limits.END_OF_HANG_IS_NOTICED if has_hung else limits.START_IS_NOTICED
+            return not limits.is_within(limit, since, self._scene.now)
+        if found_at and agent.server and subject in self._findable_since:
+            return not limits.is_within(limits.MOVED_SERVER_IS_FOUND, self._findable_since[subject], self._scene.now)
+        return False
+
+    def _hangs(self, address: str) -> bool:
+        """Return whether a poll of an address would time out."""
+        listeners = self._datacenter.listeners(address)
+        if isinstance(listeners, NoListener):
+            return listeners is NoListener.DROPPED
+        return not listeners[0].agent.is_running
 
     def _is_listed(self, name: str) -> bool:
         return self._scene.configuration.listed_address(name) is not None

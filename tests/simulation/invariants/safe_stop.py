@@ -49,6 +49,7 @@ class SafeStop:
         self._last_in_force[datacenter.configuration().voters] = now
         servers = {agent.setup.id: (agent, agent.server.raft) for agent in datacenter.servers() if agent.server}
         newest_entry = max(raft.log.last for _, raft in servers.values())
+        monitored = {agent.name for agent in self._scene.monitored().values()}
         self._working = set()
         for id_, (agent, raft) in servers.items():
             self._addresses[id_] = address_of(agent.setup)
@@ -59,7 +60,7 @@ class SafeStop:
                 self._last_complete[id_] = now
             if is_connected and not raft.has_full_disk and not is_leaving(agent):
                 self._working.add(id_)
-            if id_ not in self._working or not self._looks_healthy(agent):
+            if id_ not in self._working or agent.name not in monitored or not self._looks_healthy(agent):
                 self._troubles.setdefault(id_, []).append(now)
 
     def check(self, *, is_thorough: bool) -> None:

@@ -111,6 +111,30 @@ REGRESSIONS = {
         layout="server seed",
         steps=(Step("replace_under_address", "s2", wait=60),),
     ),
+    "full disk of a follower that is polled during an election": History(
+        layout="server seed",
+        clients=1,
+        chance=18,
+        steps=(
+            Step("wait", wait=2),
+            Step("fill_disk", "s1", wait=6),
+            Step("restart", "s2", wait=1),
+            Step("restart", "s3", wait=20),
+        ),
+    ),
+    "dead server that keeps its name from a client": History(
+        layout="server seed",
+        servers=5,
+        steps=(Step("add_namesake_client", "s1"), Step("decommission", "s1", wait=60)),
+    ),
+    "successor of a listed server at an address that is not listed": History(
+        servers=4,
+        steps=(Step("replace_under_name", "s4", wait=121), Step("decommission", "s3")),
+    ),
+    "dead server of the cluster before it was rebuilt": History(
+        layout="server seed",
+        steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),
+    ),
 }
 """Histories that once broke an invariant."""
 
