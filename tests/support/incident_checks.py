@@ -92,6 +92,7 @@ class IncidentCheck:
     because of a fault. ``live`` are the agents that must stay live, because they run and were live. ``failures`` are
     the failed health polls of each agent at its last successful one. ``disturbed`` is the last scrape at which the
     simulator or the exporter responded too late. ``unstable`` is whether the cluster changes its state by itself.
+    ``differing`` are the verdicts that differed from their metrics at the last comparison, as agent and question.
     """
 
     demo: Demo
@@ -108,6 +109,7 @@ class IncidentCheck:
     unstable: bool = False
     failures: dict[str, float] = field(default_factory=dict)
     phases: set[str] = field(default_factory=set)
+    differing: set[tuple[str, str]] = field(default_factory=set)
     pause: threading.Event = field(default_factory=threading.Event)
 
     def run_step(self, number: int, step: Step) -> None:
@@ -202,10 +204,19 @@ class IncidentCheck:
                 assert finding["ok"] in {verdict.status == 200 for verdict in verdicts}, f"{finding}, but {verdicts}"
 
     def check_metrics(self, scraped: Scrape) -> None:
-        """Check that each verdict agrees with its metric, before or after the request."""
-        for (agent, question), verdict in scraped.verdicts.items():
+        """Check that no verdict differs from its metric, before and after the request, at two scrapes in a row.
+
+        Two polls in quick succession can change a verdict and change it back, so one difference proves nothing. The
+        simulation compares verdicts and metrics at the same instant, where no difference is allowed.
+        """
+        differing = set()
+        for key, verdict in scraped.verdicts.items():
+            agent, question = key
             values = {each.value(QUESTIONS[question], agent=agent) for each in scraped.pages}
-            assert float(verdict.status == 200) in values, f"{agent}: {question} is {verdict}, but the metric {values}"
+            if float(verdict.status == 200) not in values:
+                assert key not in self.differing, f"{agent}: {question} is {verdict}, but the metric {values}"
+                differing.add(key)
+        self.differing = differing
 
     def check_liveness(self, scraped: Scrape) -> None:
         """Check that a running agent that was live stays live."""
