@@ -133,7 +133,7 @@ def _exported(
     # Each lifetime ends before the one above it.
     fresh = [pair for pair in answered if pair[0].is_fresh(source)]
     current = [pair for pair in fresh if pair[0].is_current(source)]
-    newest = [pair for pair in current if not pair[0].leads_an_older_term]
+    newest = [pair for pair in current if not pair[0].has_void_claim_to_lead]
     lifetimes = (Lifetime.CONFIGURED, Lifetime.MAX_AGE, Lifetime.MOMENT, Lifetime.TERM)
     exported = zip(lifetimes, (answered, fresh, current, newest), strict=True)
     return {lifetime: [answer for _, answer in each] for lifetime, each in exported}

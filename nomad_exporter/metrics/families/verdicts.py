@@ -54,13 +54,15 @@ class AgentAtScrape(NamedTuple):
         return not (is_unpolled or snapshot[source].failure is not None or snapshot.is_silent_since(source))
 
     @property
-    def leads_an_older_term(self) -> bool:
-        """Whether the agent claims to lead, and another server reports a leader of a higher term."""
-        state = self.evaluation.quorum_state
-        if state is None or state.elected is None:  # As for every client.
-            return False
+    def has_void_claim_to_lead(self) -> bool:
+        """Whether the agent claims to lead, but does not count as a server, or has a successor of a higher term."""
         agent_self = self.snapshot[SELF].answer
         if agent_self is None or not agent_self.is_leader:
+            return False
+        if self.snapshot.agent.is_client:
+            return True
+        state = self.evaluation.quorum_state
+        if state is None or state.elected is None:
             return False
         return agent_self.numbers.get("raft.term", 0) < state.elected.term
 

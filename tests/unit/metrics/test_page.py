@@ -279,6 +279,17 @@ def test_leader_of_an_older_term_leads_no_longer() -> None:
     ]
 
 
+def test_configured_client_is_not_exported_as_a_leader() -> None:
+    client = replace(agent("b"), roles=frozenset({Role.CLIENT}))
+    store = Store([agent("a"), client], render_agent)
+    store.record(agent("a"), leading(7))
+    store.record(client, leading(7))
+
+    assert matching(page_lines(store), "nomad_agent_leader[{]") == [
+        'nomad_agent_leader{agent="a",nomad_cluster="default"} 1'
+    ]
+
+
 def test_follower_of_an_older_term_still_does_not_lead() -> None:
     store = store_with(a=[leading(8)], b=[leading(7, leader=0)])
 
