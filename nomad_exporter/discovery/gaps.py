@@ -24,19 +24,27 @@ def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collec
     return next((gap for discovery in discoveries for gap in _gaps(question, discovery, names)), None)
 
 
+def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | None:
+    """Return a no if the agents that the question needs have never been found in some region of a cluster."""
+    needs_clients = question is not Question.QUORUM
+    for region in discovery.regions.values():
+        if not region.inventory.servers.by_name or (needs_clients and not region.succeeded):
+            failure = region.inventory.failure
+            message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
+            return Verdict(question, VerdictReason.NOT_DISCOVERED, message, failure_remedy(failure))
+    return None
+
+
 def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> Iterator[Verdict]:
     def gap(message: str, remedy: str) -> Verdict:
         return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
-    for region in discovery.regions.values():
-        failure = region.inventory.failure
-        needs_clients = question is not Question.QUORUM
-        if not region.inventory.servers.by_name or (needs_clients and not region.succeeded):
-            message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
-            yield gap(message, failure_remedy(failure))
-        elif not names and region.has_only_refused_servers:
-            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
+    if undiscovered := find_undiscovered(question, discovery):
+        yield undiscovered
+        return
     if not names:
+        if any(region.has_only_refused_servers for region in discovery.regions.values()):
+            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
         return
     for region_name, region in discovery.regions.items():
         for agent, outcome in region.admitted.items():

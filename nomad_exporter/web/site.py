@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from nomad_exporter.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.polling.store import Entry, Store
@@ -18,7 +19,7 @@ from nomad_exporter.verdicts.changes import DatedLine, FleetState
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import Thresholds, list_known
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict, list_known
 
 Entries = tuple[Entry[Rendered], ...]
 
@@ -149,8 +150,22 @@ def evaluate_agents(
     site: Site, entries: Entries, now: Instant, questions: Collection[Question] = tuple(Question)
 ) -> list[Evaluation]:
     """Return the verdicts about the agents of ``entries``, in their order; all monitored servers provide evidence."""
-    fleet = [entry.snapshot for entry in site.store.entries()] if Question.QUORUM in questions else ()
-    return evaluate(fleet, [entry.snapshot for entry in entries], now, site.thresholds, questions)
+    selected = [entry.snapshot for entry in entries]
+    if Question.QUORUM not in questions:
+        return evaluate((), selected, now, site.thresholds, questions)
+    fleet = [entry.snapshot for entry in site.store.entries()]
+    evaluations = evaluate(fleet, selected, now, site.thresholds, questions)
+    gaps = {each.cluster: gap for each in site.discoveries if (gap := find_undiscovered(Question.QUORUM, each))}
+    if not gaps:
+        return evaluations
+    return [_without_yes(each, gaps.get(each.snapshot.agent.cluster)) for each in evaluations]
+
+
+def _without_yes(evaluation: Evaluation, gap: Verdict | None) -> Evaluation:
+    """Return the evaluation with ``gap`` in place of "safe to stop": an unknown server may have the agent's name."""
+    if gap is None or not evaluation.verdicts[Question.QUORUM].ok:
+        return evaluation
+    return evaluation._replace(verdicts={**evaluation.verdicts, Question.QUORUM: gap})
 
 
 def evaluate_clusters(site: Site, evaluations: Sequence[Evaluation], now: Instant) -> list[ClusterState]:

@@ -131,6 +131,10 @@ REGRESSIONS = {
         servers=4,
         steps=(Step("replace_under_name", "s4", wait=121), Step("decommission", "s3")),
     ),
+    "client with the name of a server before the servers are discovered": History(
+        layout="beside server, client port",
+        steps=(Step("isolate", "leader"), Step("restart_exporter", wait=1)),
+    ),
     "dead server of the cluster before it was rebuilt": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),
