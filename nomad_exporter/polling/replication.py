@@ -165,6 +165,15 @@ class Replication:
         return self._has_lasted(self.uncommitted[0] if self.uncommitted else None, REPLICATION_SECONDS)
 
     @property
+    def may_have_been_stalled(self) -> bool:
+        """Whether an entry was pending at this leader's first answer and still is, so that it may be of any age."""
+        if self.uncommitted is None:
+            return False
+        first_seen, _ = self.uncommitted
+        first_answer, _ = self.commits[0]
+        return first_seen == first_answer
+
+    @property
     def needs_second_look(self) -> bool:
         """Whether this leader has a pending entry, and one more answer will show if it commits the entry."""
         if self.uncommitted is None or self.may_be_stalled:

@@ -85,7 +85,7 @@ class QuorumState:
     is_stalled: bool = False
     """Whether the leader has entries that too few voters acknowledge."""
     may_be_stalled: bool = False
-    """Whether such an entry has waited for a second at least, which may also be due to a slow disk."""
+    """Whether such an entry has waited for a second, as with a slow disk, or since before the first poll."""
     has_conflict: bool = False
     """Whether healthy servers contradict each other."""
     has_lasting_conflict: bool = False
@@ -208,7 +208,7 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
         leader=_healthy_leader(authoritative, leader, index, evidence),
         hanging_leader=leader if leader and lost.get(leader) is Loss.HANGING else None,
         is_stalled=replication is not None and replication.is_stalled,
-        may_be_stalled=replication is not None and replication.may_be_stalled,
+        may_be_stalled=replication is not None and (replication.may_be_stalled or replication.may_have_been_stalled),
         has_conflict=has_conflict(cluster),
         has_lasting_conflict=has_lasting_conflict(cluster),
         expected=authoritative.agent_self.bootstrap_expect,
@@ -290,7 +290,7 @@ quorum_verdict = partial(Verdict, Question.QUORUM)
 
 _MAY_BE_STALLED = quorum_verdict(
     VerdictReason.INSUFFICIENT_EVIDENCE,
-    "Do not stop: the leader has had an entry for more than a second that too few voters acknowledge.",
+    "Do not stop: the leader has an entry that too few voters have acknowledged so far.",
     "Ask again in a few seconds. If the reason persists, check the disk (df -h) and the log of each server.",
 )
 

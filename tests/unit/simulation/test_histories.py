@@ -135,6 +135,16 @@ REGRESSIONS = {
         layout="beside server, client port",
         steps=(Step("isolate", "leader"), Step("restart_exporter", wait=1)),
     ),
+    "leader that has long been stalled when the exporter starts": History(
+        servers=4,
+        clients=1,
+        steps=(
+            Step("fill_disk", "s1"),
+            Step("restart", "leader", wait=4),
+            Step("fill_disk", "s4", wait=50),
+            Step("restart_exporter", wait=1),
+        ),
+    ),
     "dead server of the cluster before it was rebuilt": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),

@@ -128,6 +128,15 @@ def test_first_answers_prove_nothing_about_a_voter_that_seems_behind() -> None:
     assert timeline.reasons(Question.QUORUM)["s3"] is VerdictReason.INSUFFICIENT_EVIDENCE
 
 
+def test_entry_that_is_pending_at_the_first_answer_allows_no_stop_until_it_is_committed() -> None:
+    timeline = Timeline()
+    timeline.poll_all(0, 100, last_log_index=101)
+    assert timeline.safe() == set()
+
+    timeline.poll(1, 1, 101, last_log_index=102)
+    assert timeline.safe() == ALL
+
+
 def test_answer_during_an_election_is_compared_with_the_next_answer_of_the_leader() -> None:
     timeline = Timeline()
     for at in (0, 15):
