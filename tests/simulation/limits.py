@@ -22,8 +22,8 @@ REPLACED_AGENT_COUNTS = POLL_INTERVAL
 FULL_DISK_COUNTS = POLL_INTERVAL + 2.0
 """How long a server may still count as a healthy voter after the first Raft entry that it could not store."""
 
-START_IS_NOTICED = HEALTH_INTERVAL
-"""How long a known agent that has started again may still be "not live"."""
+START_IS_NOTICED = HEALTH_INTERVAL + TIMEOUT
+"""How long a known agent that has started again may still be "not live". Its first poll may wait for a leader."""
 
 END_OF_HANG_IS_NOTICED = MAX_BACKOFF + TIMEOUT
 """The same if polls of the agent have timed out, so that the next poll was put off."""

@@ -145,6 +145,12 @@ REGRESSIONS = {
             Step("restart_exporter", wait=1),
         ),
     ),
+    "restarted server whose first poll waits for the leader": History(
+        layout="server seed",
+        clients=2,
+        chance=45,
+        steps=(Step("wait", wait=1), Step("kill", "s3", wait=12), Step("break_gossip", "s3", wait=7)),
+    ),
     "dead server of the cluster before it was rebuilt": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),
