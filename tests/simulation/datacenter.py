@@ -60,6 +60,8 @@ class Datacenter:
         self.api = _api(self.cluster)
         self.other: NomadApi | None = None
         """The other cluster, from the first time that an address leads to it."""
+        self.has_other_region = False
+        """Whether the other cluster has another region than the monitored one."""
         self.misrouted: set[str] = set()
         """The addresses that lead to the first server of the other cluster."""
         self.retired: set[str] = set()
@@ -118,6 +120,7 @@ class Datacenter:
         """Let an address lead to another cluster. The first call decides the region of that cluster."""
         if self.other is None:
             self.other = _api(other_cluster(region, self.history.has_acl, self.world.now))
+            self.has_other_region = region not in self.world.nodes
         self.misrouted.add(address)
 
     def is_reachable(self, agent: Agent) -> bool:

@@ -28,6 +28,9 @@ class RunningExporter:
         self.loop = Loop(datacenter.world.now, datacenter.advance)
         self.untrusted_hosts: list[str] = []
         """The hosts to which a token went although the configuration of that moment did not trust them."""
+        self.known_addresses: set[str] = set()
+        """The addresses that have answered while they led to the monitored cluster."""
+        self._datacenter = datacenter
         self._answers: dict[tuple[str, str, Process], list[float]] = {}
         transport = partial(
             SimulatedTransport,
@@ -79,6 +82,8 @@ class RunningExporter:
             self.untrusted_hosts.append(host)
 
     def _record_answer(self, answer: Answer) -> None:
+        if answer.address not in self._datacenter.misrouted:
+            self.known_addresses.add(answer.address)
         if answer.status == 200 or answer.path == "/v1/agent/health":
             self._answers.setdefault((answer.name, answer.path, answer.process), []).append(self.loop.now)
 

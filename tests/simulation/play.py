@@ -136,13 +136,19 @@ class Play:
         self._safe_stop.observe()
         self._readiness.observe()
         self._liveness.observe()
-        if self._seed_leads_elsewhere_while_no_known_server_answers():
+        if self._seed_leads_elsewhere_while_no_known_server_answers() or self._unknown_seed_leads_to_other_region():
             self._may_follow_other_cluster = True
 
     def _seed_leads_elsewhere_while_no_known_server_answers(self) -> bool:
         """Return whether the exporter may take the other cluster for its own, which it then does until a restart."""
         is_misrouted = not self.scene.datacenter.misrouted.isdisjoint(self.scene.configuration.seeds)
         return is_misrouted and not self._liveness.known_servers()
+
+    def _unknown_seed_leads_to_other_region(self) -> bool:
+        """Return whether the exporter may take the other cluster for a second region, and rename every agent."""
+        datacenter = self.scene.datacenter
+        unknown_seeds = set(self.scene.configuration.seeds) - self.scene.exporter.known_addresses
+        return datacenter.has_other_region and not datacenter.misrouted.isdisjoint(unknown_seeds)
 
     def _check(self) -> None:
         check_tokens(self.scene)

@@ -30,9 +30,10 @@ _NO_RESPONSE = Failure(FailureReason.TIMEOUT, "no complete response in time")
 
 
 class Answer(NamedTuple):
-    """A response that the exporter received, the name under which it asked, and who really answered."""
+    """A response that the exporter received, the name and the address under which it asked, and who really answered."""
 
     name: str
+    address: str
     path: str
     status: int
     process: Process
@@ -121,7 +122,7 @@ class SimulatedTransport:
                 return _RESET
             reply = self._handle(current, request)
         self._idle = process
-        self._on_answer(Answer(self.agent.name, request.path, reply.status, process))
+        self._on_answer(Answer(self.agent.name, self.agent.address.host_port, request.path, reply.status, process))
         headers = {name.lower().encode(): value.encode() for name, value in reply.headers.items()}
         return Reply(reply.status, reply.body, headers)
 

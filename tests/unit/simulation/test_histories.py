@@ -151,6 +151,10 @@ REGRESSIONS = {
         chance=45,
         steps=(Step("wait", wait=1), Step("kill", "s3", wait=12), Step("break_gossip", "s3", wait=7)),
     ),
+    "seed whose first answer is from another region": History(
+        layout="two seeds",
+        steps=(Step("kill", "s1"), Step("restart_exporter", wait=7), Step("seed_leads_to_other_region", wait=4)),
+    ),
     "dead server of the cluster before it was rebuilt": History(
         layout="server seed",
         steps=(Step("replace_under_address", "s2"), Step("decommission", "s3"), Step("wipe", "s1")),
