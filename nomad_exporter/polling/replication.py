@@ -130,7 +130,8 @@ class Replication:
     def has_stored(self, leader: Replication) -> bool:
         """Return whether the server has what its ``leader`` had committed at about the time of the server's answer.
 
-        If the leader did not answer at that time, its next answer counts, or else its newest one.
+        The comparison uses the leader's first answer from one second before the server's answer onwards. If the leader
+        has not answered since then, it uses the leader's newest answer.
         """
         if self.stored is None or self.answered is None or not leader.commits:
             return False
@@ -165,8 +166,8 @@ class Replication:
         return self._has_lasted(self.uncommitted[0] if self.uncommitted else None, REPLICATION_SECONDS)
 
     @property
-    def may_have_been_stalled(self) -> bool:
-        """Whether an entry was pending at this leader's first answer and still is, so that it may be of any age."""
+    def has_entry_of_unknown_age(self) -> bool:
+        """Whether this leader had an uncommitted entry when it was first polled, and has committed nothing since."""
         if self.uncommitted is None:
             return False
         first_seen, _ = self.uncommitted

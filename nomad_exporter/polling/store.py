@@ -122,17 +122,18 @@ class Store(Generic[R]):
             leader, peers = self._find_peers(leadership)
             if leader is None:
                 return self._find_new_leader(leadership, agent)
-            if leader.agent == agent:
+            is_leader = leader.agent == agent
+            if is_leader:
                 followers = [*peers, *self._find_leaderless(leader)]
             else:
                 followers = [peer for peer in peers if peer.agent == agent]
             behind = [each.agent for each in followers if each.replication.seems_behind(leader.replication)]
-            if leader.agent == agent and leader.replication.needs_second_look:
+            if is_leader and leader.replication.needs_second_look:
                 behind.append(agent)
             return behind
 
     def _find_leaderless(self, leader: Snapshot) -> list[Snapshot]:
-        """Return the voters of a leader that reach a leader, but knew none when they last answered ``self``."""
+        """Return the voters that are healthy now, although their last answer to ``self`` named no leader."""
         answer = leader.server_answer
         voters = answer.voters if answer else ()
         keys = [self._by_rpc_address.get((leader.agent.cluster, voter.address)) for voter in voters]

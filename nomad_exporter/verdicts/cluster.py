@@ -29,7 +29,7 @@ from nomad_exporter.verdicts.quorum import (
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import Tone
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
-from nomad_exporter.verdicts.view import is_healthy, is_unresponsive
+from nomad_exporter.verdicts.view import is_healthy, is_lost
 
 UNKNOWN_REGION = "unknown"
 """The region of agents that never reported one, if none is configured, unless their cluster has one known region."""
@@ -220,8 +220,8 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
     servers, clients = (
         [each for each, own in zip(agents, roles, strict=True) if role in own] for role in (Role.SERVER, Role.CLIENT)
     )
-    # The last answer of a server that is gone may be about a cluster that has since been rebuilt.
-    present = [each for each in servers if not _is_gone(each.snapshot)]
+    # The last answer of a lost server may describe a cluster that has since been rebuilt.
+    present = [each for each in servers if not (each.snapshot.agent.is_discovered and is_lost(each.snapshot))]
     quorums = _distinct_quorums(present) or _distinct_quorums(servers)
     newest = min((each.snapshot[NODES] for each in servers), key=lambda state: state.age(now), default=None)
     nodes = newest.answer if newest and newest.age(now) <= thresholds.max_age else None
@@ -238,13 +238,6 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         namesakes=_find_namesakes(each.snapshot for each in servers),
         nodes=nodes,
     )
-
-
-def _is_gone(server: Snapshot) -> bool:
-    """Return whether a discovered server does not respond, and gossip says that it has failed or left."""
-    registration = server.agent.registration
-    is_given_up = server.agent.is_discovered and registration is not None and registration.is_given_up
-    return is_given_up and is_unresponsive(server)
 
 
 def _distinct_quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:

@@ -10,7 +10,7 @@ from enum import StrEnum
 from functools import cached_property, partial
 
 from nomad_exporter.clock import Instant
-from nomad_exporter.nomad.models import RaftServer, ServerKey, member_keys, server_key
+from nomad_exporter.nomad.models import Member, RaftServer, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.verdicts.evidence import (
     NO_RESPONSE_YET,
@@ -85,7 +85,7 @@ class QuorumState:
     is_stalled: bool = False
     """Whether the leader has entries that too few voters acknowledge."""
     may_be_stalled: bool = False
-    """Whether such an entry has waited for a second, as with a slow disk, or since before the first poll."""
+    """Whether an uncommitted entry is at least a second old, or of unknown age. The cause may be only a slow disk."""
     has_conflict: bool = False
     """Whether healthy servers contradict each other."""
     has_lasting_conflict: bool = False
@@ -127,21 +127,17 @@ class QuorumState:
 
     def would_lose(self, server: View, trust_gossip: bool) -> bool:
         """Return whether stopping ``server`` costs a healthy voter; also True if its identity is unknown."""
-        return server.agent_self.member is None or any(
-            is_proven_healthy(evidence, trust_gossip) for evidence in self._evidence_about(server)
-        )
+        member = server.agent_self.member
+        return member is None or any(is_proven_healthy(each, trust_gossip) for each in self._evidence_about(member))
 
     def could_lose(self, server: View) -> bool:
         """Return whether stopping ``server`` would cost a healthy voter if all unknown voters were healthy."""
-        return server.agent_self.member is None or any(
-            not is_unhealthy(evidence) for evidence in self._evidence_about(server)
-        )
-
-    def _evidence_about(self, server: View) -> list[Evidence]:
         member = server.agent_self.member
-        if member is None:
-            return []
-        # A successor may run under the server's name at an address that is not monitored. The user may mean that one.
+        return member is None or any(not is_unhealthy(each) for each in self._evidence_about(member))
+
+    def _evidence_about(self, member: Member) -> list[Evidence]:
+        # A server may have been replaced by one with the same name, at an address that is not monitored. A user who
+        # asks about that name may be about to stop the replacement.
         keys = (*member_keys(member), ("name", member.name))
         return [evidence for key in keys for evidence in self._evidence_by_key.get(key, ())]
 
@@ -208,7 +204,7 @@ def _build(authoritative: View, cluster: Cluster, index: Index, thresholds: Thre
         leader=_healthy_leader(authoritative, leader, index, evidence),
         hanging_leader=leader if leader and lost.get(leader) is Loss.HANGING else None,
         is_stalled=replication is not None and replication.is_stalled,
-        may_be_stalled=replication is not None and (replication.may_be_stalled or replication.may_have_been_stalled),
+        may_be_stalled=replication is not None and (replication.may_be_stalled or replication.has_entry_of_unknown_age),
         has_conflict=has_conflict(cluster),
         has_lasting_conflict=has_lasting_conflict(cluster),
         expected=authoritative.agent_self.bootstrap_expect,

@@ -132,13 +132,7 @@ class UnseenServer:
     keys: tuple[ServerKey, ...]
     """What can identify the server in a Raft configuration."""
     is_unresponsive: bool
-    is_given_up: bool
-    """Whether gossip says that the server has failed or left."""
-
-    @property
-    def is_lost(self) -> bool:
-        """Whether the server is gone. Its address may be a wrong guess, so gossip must agree with the polls."""
-        return self.is_unresponsive and self.is_given_up
+    is_lost: bool
 
 
 def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
@@ -150,8 +144,17 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
         agent=snapshot.agent.name,
         keys=registration.server_keys,
         is_unresponsive=is_unresponsive(snapshot),
-        is_given_up=registration.is_given_up,
+        is_lost=is_lost(snapshot),
     )
+
+
+def is_lost(server: Snapshot) -> bool:
+    """Return whether a server does not respond, and gossip says that it has failed or left.
+
+    Discovery may have guessed a wrong address for the server, so failed polls alone are not enough.
+    """
+    registration = server.agent.registration
+    return registration is not None and registration.is_given_up and is_unresponsive(server)
 
 
 def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool | None:

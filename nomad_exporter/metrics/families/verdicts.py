@@ -55,7 +55,7 @@ class AgentAtScrape(NamedTuple):
 
     @property
     def has_void_claim_to_lead(self) -> bool:
-        """Whether the agent claims to lead, but does not count as a server, or has a successor of a higher term."""
+        """Whether the agent claims to lead although it is only a client, or although a newer term has a leader."""
         agent_self = self.snapshot[SELF].answer
         if agent_self is None or not agent_self.is_leader:
             return False
