@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from functools import partial
 
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.trust import REFUSALS, Refusal
@@ -21,11 +22,12 @@ PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
     """Return why a question cannot be answered for these clusters, or for their agents with these ``names``."""
-    return next((gap for discovery in discoveries for gap in _gaps(question, discovery, names)), None)
+    gaps = (find_undiscovered(question, each) or _find_refusal(question, each, names) for each in discoveries)
+    return next(filter(None, gaps), None)
 
 
 def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | None:
-    """Return a no if the agents that the question needs have never been found in some region of a cluster."""
+    """Return the verdict ``not_discovered`` if a region of the cluster lacks the agents that the question needs."""
     needs_clients = question is not Question.QUORUM
     for region in discovery.regions.values():
         if not region.inventory.servers.by_name or (needs_clients and not region.succeeded):
@@ -35,21 +37,18 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
     return None
 
 
-def _gaps(question: Question, discovery: Discovery, names: Collection[str]) -> Iterator[Verdict]:
-    def gap(message: str, remedy: str) -> Verdict:
-        return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
-
-    if undiscovered := find_undiscovered(question, discovery):
-        yield undiscovered
-        return
+def _find_refusal(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
+    """Return ``not_discovered`` if a named agent is refused, or without ``names``, if a region's servers all are."""
+    gap = partial(Verdict, question, VerdictReason.NOT_DISCOVERED)
     if not names:
         if any(region.has_only_refused_servers for region in discovery.regions.values()):
-            yield gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
-        return
+            return gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
+        return None
     for region_name, region in discovery.regions.items():
         for agent, outcome in region.admitted.items():
             if isinstance(outcome, Refusal) and (name := discovery.agent_name(agent.name, region_name)) in names:
-                yield gap(f"The agent {name} of {discovery.cluster} is refused.", REFUSALS[outcome])
+                return gap(f"The agent {name} of {discovery.cluster} is refused.", REFUSALS[outcome])
+    return None
 
 
 def describe(discovery: Discovery) -> Iterator[str]:

@@ -162,7 +162,10 @@ def evaluate_agents(
 
 
 def _without_yes(evaluation: Evaluation, gap: Verdict | None) -> Evaluation:
-    """Return the evaluation with ``gap`` in place of "safe to stop": an unknown server may have the agent's name."""
+    """Return the evaluation with a "safe to stop" replaced by ``gap``, if there is a gap.
+
+    A server that discovery has not found yet may have the same name as the agent.
+    """
     if gap is None or not evaluation.verdicts[Question.QUORUM].ok:
         return evaluation
     return evaluation._replace(verdicts={**evaluation.verdicts, Question.QUORUM: gap})
