@@ -60,8 +60,6 @@ class Datacenter:
         self.api = _api(self.cluster)
         self.other: NomadApi | None = None
         """The other cluster, from the first time that an address leads to it."""
-        self.has_other_region = False
-        """Whether the other cluster has another region than the monitored one."""
         self.misrouted: set[str] = set()
         """The addresses that lead to the first server of the other cluster."""
         self.retired: set[str] = set()
@@ -120,8 +118,16 @@ class Datacenter:
         """Let an address lead to another cluster. The first call decides the region of that cluster."""
         if self.other is None:
             self.other = _api(other_cluster(region, self.history.has_acl, self.world.now))
-            self.has_other_region = region not in self.world.nodes
         self.misrouted.add(address)
+
+    @property
+    def has_other_region(self) -> bool:
+        """Whether there is another cluster, and its region is not that of the monitored cluster."""
+        return self.other is not None and self.other.cluster.world.nodes.keys() != self.world.nodes.keys()
+
+    def has_name_of_server(self, agent: Agent) -> bool:
+        """Return whether an agent has the name of a server, also of one whose machine is gone."""
+        return agent.setup.member in self.world.agents
 
     def is_reachable(self, agent: Agent) -> bool:
         """Return whether an agent runs, and the exporter can reach it at its address."""

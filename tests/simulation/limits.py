@@ -26,7 +26,7 @@ START_IS_NOTICED = HEALTH_INTERVAL + TIMEOUT
 """How long a known agent that has started again may still be "not live". Its first poll may wait for a leader."""
 
 END_OF_HANG_IS_NOTICED = MAX_BACKOFF + TIMEOUT
-"""The same if polls of the agent have timed out, so that the next poll was put off."""
+"""How long a known agent may still be "not live" after a hang, because polls that time out are put off."""
 
 NEW_AGENT_IS_FOUND = 45.0
 """How long a new agent or a moved client may be unknown or "not live" after the servers have learned its address."""

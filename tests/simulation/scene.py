@@ -50,7 +50,7 @@ class Scene:
         monitored = {}
         if configuration.seeds:
             for name, agent in self.datacenter.named().items():
-                has_name_of_server = agent.setup.member in self.datacenter.world.agents
+                has_name_of_server = self.datacenter.has_name_of_server(agent)
                 is_wanted = agent.server or not (configuration.is_beside_server or has_name_of_server)
                 if is_wanted and configuration.trusts(agent.setup.host) and not configuration.listed_address(name):
                     monitored[name] = agent

@@ -204,10 +204,11 @@ class IncidentCheck:
                 assert finding["ok"] in {verdict.status == 200 for verdict in verdicts}, f"{finding}, but {verdicts}"
 
     def check_metrics(self, scraped: Scrape) -> None:
-        """Check that no verdict differs from its metric, before and after the request, at two scrapes in a row.
+        """Check that each verdict agrees with its metric, as read just before or just after the verdict.
 
-        Two polls in quick succession can change a verdict and change it back, so one difference proves nothing. The
-        simulation compares verdicts and metrics at the same instant, where no difference is allowed.
+        Two polls in quick succession can change a verdict and change it back. So the check fails only if the same
+        verdict differs twice in a row. The simulation compares verdicts and metrics at the same instant, where no
+        difference is allowed.
         """
         differing = set()
         for key, verdict in scraped.verdicts.items():

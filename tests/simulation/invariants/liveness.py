@@ -70,8 +70,8 @@ class Liveness:
             if not must_be_live and not self._is_return_overdue(name, agent):
                 continue
             response = self._scene.exporter.get(f"/health/live?agent={name}")
-            # An agent that was dropped while it was away has to be found again, like a new one.
-            is_dropped = response.status_code == 404 and not must_be_live
+            # A discovered agent that was dropped while it was away has to be found again, like a new one.
+            is_dropped = response.status_code == 404 and not must_be_live and not self._is_listed(name)
             if response.status_code != 200 and not is_dropped:
                 raise Violation("running agent is not live", f"live of {name} is {describe(response)}")
 

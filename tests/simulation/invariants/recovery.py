@@ -30,7 +30,7 @@ def find_no(scene: Scene) -> str | None:
     for name, agent in scene.monitored().items():
         targets += [f"/health/live?agent={name}", f"/health/ready?agent={name}"]
         # A client gets no yes while a server has its name.
-        if agent.server or agent.setup.member not in scene.datacenter.world.agents:
+        if agent.server or not scene.datacenter.has_name_of_server(agent):
             targets.append(f"/health/quorum?agent={name}")
     for target in (*targets, "/health/quorum", "/sd"):
         response = scene.exporter.get(target)
