@@ -10,7 +10,10 @@ from tests.simulation.generate import generate
 from tests.simulation.history import History, Layout, Step
 from tests.simulation.play import play
 
-pytestmark = pytest.mark.slow  # Hours of simulated time.
+pytestmark = [
+    pytest.mark.slow,  # Hours of simulated time.
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
 
 GENERATED = 40
 """How many of the random histories are played, from the first one on."""

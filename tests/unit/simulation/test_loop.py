@@ -8,6 +8,8 @@ import pytest
 
 from tests.simulation.loop import Loop
 
+pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
+
 
 @pytest.fixture
 def loop() -> Loop:

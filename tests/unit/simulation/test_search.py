@@ -10,6 +10,8 @@ from tests.simulation.history import History, Step
 from tests.simulation.shrink import shrink
 from tools import simulate
 
+pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
+
 
 def test_every_action_is_generated() -> None:
     generated = {action for theme in THEMES for action in theme.actions}
