@@ -22,7 +22,10 @@ from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT
 from tests.support.model_poller import STATE_POLL_EVERY, ModelPoller
 from tests.support.profiles import scaled
 
-pytestmark = pytest.mark.slow  # Minutes of simulated time.
+pytestmark = [
+    pytest.mark.slow,  # Minutes of simulated time.
+    pytest.mark.no_cover,  # With coverage, a busy machine comes close to the timeout.
+]
 
 TWO_STATE_POLLS = 2 * STATE_POLL_EVERY
 """Intervals that contain two state polls of each agent."""

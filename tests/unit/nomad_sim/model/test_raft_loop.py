@@ -20,6 +20,11 @@ from tests.support.clusters import advance_by_event, client_setups, leaders, raf
 from tests.support.profiles import scaled
 from tests.unit.nomad_sim.model.safety import SafetyProperties
 
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # With coverage, a busy machine comes close to the timeout.
+]
+
 NAMES = [f"s{number}.global" for number in range(1, 6)]
 
 SERVER = st.integers(0, len(NAMES) - 1)
@@ -132,7 +137,7 @@ class RandomFaults(RuleBasedStateMachine):
         return self.cluster.world.agents[self._name(server)].state
 
 
-TestRandomFaults = pytest.mark.slow(RandomFaults.TestCase)
+TestRandomFaults = RandomFaults.TestCase
 TestRandomFaults.settings = settings(
     max_examples=scaled(8),
     stateful_step_count=25,

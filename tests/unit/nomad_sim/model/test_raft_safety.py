@@ -32,6 +32,11 @@ from nomad_sim.versions import VERSIONS
 from tests.support.profiles import scaled
 from tests.unit.nomad_sim.model.safety import SafetyProperties
 
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.no_cover,  # With coverage, a busy machine comes close to the timeout.
+]
+
 NAMES = "abcde"
 SERVER_NAME = st.sampled_from(NAMES)
 POSITION = st.integers(0, 1000)
@@ -132,7 +137,7 @@ class UnreliableNetwork(RuleBasedStateMachine):
         self.safety.check(self.rafts)
 
 
-TestUnreliableNetwork = pytest.mark.slow(UnreliableNetwork.TestCase)
+TestUnreliableNetwork = UnreliableNetwork.TestCase
 TestUnreliableNetwork.settings = settings(
     max_examples=scaled(250), stateful_step_count=40, derandomize=True, database=None
 )
