@@ -19,7 +19,7 @@ demo: $(RUNNABLE)
 	@$(BIN)/nomad-exporter demo $(ARGS)
 
 # One worker for each core. A file stays on one worker, so its fixtures are set up once; the slow files start first.
-# A worker that a timeout has ended is not replaced, because its successor would run the same test again.
+# A timeout can end a whole worker. The run then fails, because a new worker would run the same hanging test again.
 WORKERS := auto
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 

@@ -38,7 +38,10 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
 
 
 def _find_refusal(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
-    """Return ``not_discovered`` if a named agent is refused, or without ``names``, if a region's servers all are."""
+    """Return the verdict ``not_discovered`` if discovery refuses to poll one of the agents in ``names``.
+
+    If ``names`` is empty, return that verdict if discovery has refused every server of a region.
+    """
     gap = partial(Verdict, question, VerdictReason.NOT_DISCOVERED)
     if not names:
         if any(region.has_only_refused_servers for region in discovery.regions.values()):

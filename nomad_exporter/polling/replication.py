@@ -130,8 +130,8 @@ class Replication:
     def has_stored(self, leader: Replication) -> bool:
         """Return whether the server has what its ``leader`` had committed at about the time of the server's answer.
 
-        The comparison uses the leader's first answer from one second before the server's answer onwards. If the leader
-        has not answered since then, it uses the leader's newest answer.
+        The comparison ignores answers of the leader that came a second or more before the server's answer, and uses the
+        earliest of the remaining answers. If none remains, the comparison uses the leader's newest answer.
         """
         if self.stored is None or self.answered is None or not leader.commits:
             return False

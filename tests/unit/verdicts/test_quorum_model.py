@@ -24,7 +24,7 @@ from tests.support.profiles import scaled
 
 pytestmark = [
     pytest.mark.slow,  # Minutes of simulated time.
-    pytest.mark.no_cover,  # With coverage, a busy machine comes close to the timeout.
+    pytest.mark.no_cover,  # Coverage slows these tests down so much that they could time out on a busy machine.
 ]
 
 TWO_STATE_POLLS = 2 * STATE_POLL_EVERY

@@ -22,7 +22,7 @@ from tests.unit.nomad_sim.model.safety import SafetyProperties
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.no_cover,  # With coverage, a busy machine comes close to the timeout.
+    pytest.mark.no_cover,  # Coverage slows these tests down so much that they could time out on a busy machine.
 ]
 
 NAMES = [f"s{number}.global" for number in range(1, 6)]
