@@ -7,7 +7,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from queue import SimpleQueue
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
 
 _log = logs.get_logger(__name__)
 

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from nomad_exporter import __version__
+from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.cli_options import (
     CONTEXT,
     EPILOG,
@@ -33,10 +34,8 @@ from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import File
 from nomad_exporter.config.load import GetNodeName, RawSettings, check_credentials, load_config, locate, read_file
 from nomad_exporter.config.model import Config
-from nomad_exporter.logs import printable
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import format_list
 
 if TYPE_CHECKING:
     from nomad_exporter.config.watch import FileWatch

@@ -15,6 +15,7 @@ import click
 from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
+from nomad_exporter.base.text import printable
 from nomad_exporter.cli_arguments import explain_stray
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
@@ -32,7 +33,6 @@ from nomad_exporter.config.settings import (
     Setting,
     former_warning,
 )
-from nomad_exporter.logs import printable
 
 CONTEXT: dict[str, Any] = {"help_option_names": ["-h", "--help"], "max_content_width": 120}
 """Context settings of the commands that have these options."""

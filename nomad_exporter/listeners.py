@@ -6,7 +6,7 @@ import socket
 import time
 from collections.abc import Callable, Sequence
 
-from nomad_exporter import clock
+from nomad_exporter.base import clock
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import ServerConfig
 from nomad_exporter.config.watch import CurrentWebConfig

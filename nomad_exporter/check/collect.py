@@ -16,9 +16,9 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.base import durations
+from nomad_exporter.base.clock import Clock, Instant, now
 from nomad_exporter.check.budget import UNLIMITED, Budget, plan_budget
-from nomad_exporter.clock import Clock, Instant, now
-from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -17,7 +17,8 @@ from typing import Any
 
 import click
 
-from nomad_exporter import clock
+from nomad_exporter.base import clock
+from nomad_exporter.base.text import list_known
 from nomad_exporter.cli_options import (
     CONTEXT,
     EPILOG,
@@ -36,7 +37,6 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import list_known
 
 UNKNOWN = 3
 """Exit code of an error, as in ``CheckState``; any other would be read as the result of the check."""

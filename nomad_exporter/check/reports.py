@@ -11,8 +11,9 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
 from nomad_exporter.check.collect import NOT_POLLED, is_cut_short
-from nomad_exporter.clock import Instant
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
@@ -32,7 +33,7 @@ from nomad_exporter.verdicts.report import (
     build_report,
     clusters_with_quorum,
 )
-from nomad_exporter.verdicts.verdict import MAX_LISTED, Thresholds, Verdict, format_list, in_brackets, shorten
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
 
 ALWAYS = Instant(float("-inf"), float("-inf"))
 """An instant before any poll."""

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
 
-from nomad_exporter.clock import now
+from nomad_exporter.base.clock import now
+from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.gaps import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials, describe, find_gap
@@ -22,7 +23,7 @@ from nomad_exporter.nomad.sources.nodes import DOWN
 from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, build_gap_report
-from nomad_exporter.verdicts.verdict import Verdict, format_list, list_known
+from nomad_exporter.verdicts.verdict import Verdict
 
 DISCOVERY_SHARE = 0.5
 """The part of an attempt that discovery may take; the polls have the rest."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from nomad_exporter.base.text import format_list
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile, flag_of
 from nomad_exporter.config.file import AgentEntries, File
@@ -34,7 +35,6 @@ from nomad_exporter.config.settings import (
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.token_form import token_warning
-from nomad_exporter.verdicts.verdict import format_list
 
 if TYPE_CHECKING:
     from nomad_exporter.config.yaml import Node
@@ -228,7 +228,7 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[Mapping[str, No
     ``entries`` are the entries of the same agents in the configuration file, if the file lists them. Raises
     ConfigError or DocumentError, which name the setting whose file cannot be used.
     """
-    from nomad_exporter.credential_files import CredentialError  # Imported here: ``--help`` needs no TLS.
+    from nomad_exporter.base.credential_files import CredentialError  # Imported here: ``--help`` needs no TLS.
 
     checked: set[_Check] = set()
     warnings = []
@@ -257,7 +257,7 @@ _Check = tuple[Callable[..., object], tuple[Any, ...]]
 
 def _credential_checks(agent: Agent) -> Iterator[tuple[str, _Check]]:
     """Yield the check of each credential, with the field of the setting at fault if the check fails."""
-    from nomad_exporter.credential_files import check_key  # Likewise.
+    from nomad_exporter.base.credential_files import check_key  # Likewise.
     from nomad_exporter.nomad import tls
 
     used = agent.tls
@@ -272,7 +272,7 @@ def _credential_checks(agent: Agent) -> Iterator[tuple[str, _Check]]:
 
 
 def _check_key_pair(cert_file: Path, key_file: Path) -> None:
-    from nomad_exporter.credential_files import load_key_pair  # Likewise.
+    from nomad_exporter.base.credential_files import load_key_pair  # Likewise.
     from nomad_exporter.nomad import tls
 
     load_key_pair(tls.unverified_context(), cert_file, key_file)

@@ -9,10 +9,10 @@ from dataclasses import dataclass, fields
 from ipaddress import ip_network
 from pathlib import Path
 
+from nomad_exporter.base import durations
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.settings import SETTINGS, Settings
 from nomad_exporter.discovery.trust import Seed, needs_allow
-from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen

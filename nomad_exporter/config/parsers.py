@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from nomad_exporter.logs import is_printable
-from nomad_exporter.nomad import durations
+from nomad_exporter.base import durations
+from nomad_exporter.base.text import is_printable
 from nomad_exporter.nomad.agent import Address, Scheme, Secret
 from nomad_exporter.server.listen import Listen
 

@@ -8,7 +8,7 @@ from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
 from nomad_exporter.config import parsers
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Secret
 from nomad_exporter.server.listen import Listen

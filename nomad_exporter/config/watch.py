@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
+from nomad_exporter.base.credential_files import Fingerprint, fingerprint
+from nomad_exporter.base.text import format_list
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
-from nomad_exporter.credential_files import Fingerprint, fingerprint
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.server.guard import WebConfig
-from nomad_exporter.verdicts.verdict import format_list
 
 PROTECTED_KEYS = (
     "agents",

@@ -18,13 +18,13 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, TypeVar
 
+from nomad_exporter.base import durations
+from nomad_exporter.base.credential_files import fingerprint
+from nomad_exporter.base.text import is_printable
 from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.parsers import count, path
 from nomad_exporter.config.yaml import Node
-from nomad_exporter.credential_files import fingerprint
-from nomad_exporter.logs import is_printable
-from nomad_exporter.nomad import durations
 from nomad_exporter.server.guard import RateLimit, WebConfig
 from nomad_exporter.server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
 

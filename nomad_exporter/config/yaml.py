@@ -13,9 +13,9 @@ from typing import Any, NoReturn, TypeVar
 
 import yaml
 
+from nomad_exporter.base.file_formats import decode
 from nomad_exporter.config.errors import DocumentError, UnreadableFile
 from nomad_exporter.config.parsers import find_meant, mask_unless_word, parse_setting
-from nomad_exporter.file_formats import decode
 
 # YAML's own conversions never happen (``no`` is false, ``12:30:00`` is 45000): the parser of a setting reads its text.
 

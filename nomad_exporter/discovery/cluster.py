@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.inventory import Inventory
 from nomad_exporter.discovery.roster import DiscoveredAgent, Roster
 from nomad_exporter.discovery.seeds import SeedInfo

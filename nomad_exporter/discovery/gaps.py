@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 
+from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.trust import REFUSALS, Refusal
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, format_list, in_brackets
+from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
 NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "

@@ -6,12 +6,12 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
+from nomad_exporter.base.text import name_agents
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import NO_SEED_REMEDY, PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
 from nomad_exporter.discovery.trust import REFUSALS
 from nomad_exporter.nomad.failures import failure_remedy
-from nomad_exporter.verdicts.changes import name_agents
 
 _REBUILT_REMEDY = (
     "None if the cluster was rebuilt. Otherwise all verdicts are now about the wrong cluster: correct the address of "

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
-from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -7,7 +7,7 @@ from functools import cache
 from operator import itemgetter
 from typing import Any
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.agent_self import INFO, registered_info, unknown
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS

@@ -18,7 +18,7 @@ from prometheus_client.process_collector import ProcessCollector
 from prometheus_client.registry import Collector
 
 from nomad_exporter import __version__
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format, Header, format_header, format_samples
 
 PAGE_SECONDS = 1.0

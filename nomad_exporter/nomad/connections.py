@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from requests import PreparedRequest
 from requests.adapters import HTTPAdapter
 
-from nomad_exporter.credential_files import EXHAUSTED
+from nomad_exporter.base.credential_files import EXHAUSTED
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
 from nomad_exporter.nomad.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.sockets import Network, connect, remaining, resolve

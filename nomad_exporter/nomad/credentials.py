@@ -15,8 +15,8 @@ from functools import partial
 from pathlib import Path
 from typing import Generic, TypeVar
 
-from nomad_exporter import logs
-from nomad_exporter.credential_files import CredentialError
+from nomad_exporter.base import logs
+from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.nomad import tls
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.blocking import BlockingCalls

@@ -11,7 +11,7 @@ import re
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter import clock
+from nomad_exporter.base import clock
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.failures import Failure

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any
 from weakref import WeakSet
 
-from nomad_exporter.clock import phase
+from nomad_exporter.base.clock import phase
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.blocking import BlockingCalls, TooManyCalls
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
-from nomad_exporter.nomad import durations
+from nomad_exporter.base import durations
 
 Number = int | float
 

@@ -6,7 +6,7 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
-from nomad_exporter.credential_files import (
+from nomad_exporter.base.credential_files import (
     CredentialError,
     Fingerprint,
     fingerprint,

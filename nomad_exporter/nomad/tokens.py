@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.clock import Clock
+from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import KIB, Reply

@@ -16,9 +16,9 @@ from urllib.parse import urlsplit
 
 import requests
 
-from nomad_exporter import __version__, logs
-from nomad_exporter.credential_files import EXHAUSTED, CredentialError
-from nomad_exporter.nomad import durations
+from nomad_exporter import __version__
+from nomad_exporter.base import durations, logs
+from nomad_exporter.base.credential_files import EXHAUSTED, CredentialError
 from nomad_exporter.nomad.agent import Agent, AgentKey, Secret
 from nomad_exporter.nomad.connections import Connections, GatewayError, ProxyError, proxy_headers
 from nomad_exporter.nomad.credentials import SharedCredentials

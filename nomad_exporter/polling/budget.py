@@ -6,7 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Generic, TypeVar
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 
 K = TypeVar("K")
 

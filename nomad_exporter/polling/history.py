@@ -7,7 +7,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 from itertools import permutations, product
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, AgentSelf, Health, Members, Role

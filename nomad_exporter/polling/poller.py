@@ -9,8 +9,8 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
-from nomad_exporter import logs
-from nomad_exporter.clock import Clock
+from nomad_exporter.base import logs
+from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role

@@ -19,8 +19,8 @@ from apscheduler.jobstores.base import JobLookupError
 from apscheduler.schedulers.background import BackgroundScheduler
 from apscheduler.triggers.base import BaseTrigger
 
-from nomad_exporter import logs
-from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.base import logs
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.polling.poller import JobOutcome
 from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
 from nomad_exporter.polling.workers import Workers

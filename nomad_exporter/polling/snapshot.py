@@ -12,7 +12,7 @@ from typing import Any, Generic
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure

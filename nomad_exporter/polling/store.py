@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, SOURCES, Source

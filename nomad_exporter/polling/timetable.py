@@ -17,7 +17,7 @@ import math
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import KW_ONLY, dataclass, field
 
-from nomad_exporter import clock
+from nomad_exporter.base import clock
 from nomad_exporter.polling.poller import JobOutcome
 
 MAX_BACKOFF_SECONDS = 30.0

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from nomad_exporter.credential_files import Fingerprint
+from nomad_exporter.base.credential_files import Fingerprint
 from nomad_exporter.server.http import Request, Respond, Response, text
 from nomad_exporter.server.lanes import ClientLeft, Lane
 

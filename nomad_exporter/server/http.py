@@ -12,7 +12,8 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 from urllib.parse import parse_qs
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
+from nomad_exporter.base.text import printable
 
 TEXT = "text/plain; charset=utf-8"
 HTML = "text/html; charset=utf-8"
@@ -92,7 +93,7 @@ class HTTPError(Exception):
 
 def text(status_code: int, line: str, headers: Mapping[str, str] | None = None) -> Response:
     """Return a plain-text response of one printable line."""
-    return Response(status_code, f"{logs.printable(line)}\n".encode(), TEXT, headers or {})
+    return Response(status_code, f"{printable(line)}\n".encode(), TEXT, headers or {})
 
 
 def serialize_last(response: Response) -> bytes:

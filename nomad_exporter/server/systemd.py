@@ -6,8 +6,8 @@ import re
 import socket
 from collections.abc import Callable, Mapping
 
-from nomad_exporter import logs
-from nomad_exporter.clock import Instant
+from nomad_exporter.base import logs
+from nomad_exporter.base.clock import Instant
 
 READY = "READY=1"
 STOPPING = "STOPPING=1"

@@ -11,8 +11,8 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, cast
 
-from nomad_exporter import logs
-from nomad_exporter.credential_files import CredentialError, as_file, check_key, load_ca_file, load_key_pair
+from nomad_exporter.base import logs
+from nomad_exporter.base.credential_files import CredentialError, as_file, check_key, load_ca_file, load_key_pair
 from nomad_exporter.server.http import serialize_last, text
 
 _log = logs.get_logger(__name__)

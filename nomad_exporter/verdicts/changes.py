@@ -8,7 +8,8 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import name_agents
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.polling.snapshot import Reading, Snapshot
@@ -17,7 +18,7 @@ from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import UNSEEN, Timeline
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, shorten
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,8 +245,3 @@ def _fields(cluster: ClusterState) -> Mapping[str, str]:
     if cluster.status is ClusterStatus.CONFLICTING:
         fields |= {**name_agents(cluster.agents), "remedy": cluster_verdict(cluster).remedy}
     return {name: str(value) for name, value in fields.items()}
-
-
-def name_agents(names: Sequence[str]) -> Mapping[str, str]:
-    """Return the fields that count agents and name the first of them."""
-    return {"agents": str(len(names)), "names": ",".join(shorten(names))}

@@ -10,7 +10,8 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import NODES
 from nomad_exporter.nomad.sources.nodes import Nodes
@@ -28,7 +29,7 @@ from nomad_exporter.verdicts.quorum import (
 )
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict
 from nomad_exporter.verdicts.view import is_healthy, is_lost
 
 UNKNOWN_REGION = "unknown"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from nomad_exporter.logs import printable
+from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import NOMAD_HEALTH, SEVERITY, Report
-from nomad_exporter.verdicts.verdict import Verdict, format_list
+from nomad_exporter.verdicts.verdict import Verdict
 
 
 def format_lines(question: str, reports: Sequence[Report]) -> str:

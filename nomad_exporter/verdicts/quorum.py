@@ -9,7 +9,8 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property, partial
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import Member, RaftServer, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.verdicts.evidence import (
@@ -30,7 +31,7 @@ from nomad_exporter.verdicts.evidence import (
     is_unhealthy,
 )
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, format_list
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict
 from nomad_exporter.verdicts.view import (
     MAX_CONFIGURATIONS,
     Cluster,

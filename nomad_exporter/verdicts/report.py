@@ -6,7 +6,7 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from enum import IntEnum
 from typing import NamedTuple
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.models import AgentSelf, Role, find_own_server
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 
 MINUTES = 60
 """How many minutes a timeline reaches back."""

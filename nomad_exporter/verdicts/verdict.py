@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import islice
 
-from nomad_exporter.nomad import durations
+from nomad_exporter.base import durations
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, VERDICT_REASONS, Question, VerdictReason
 
@@ -19,12 +18,6 @@ EVIDENCE_INTERVALS = 2
 
 MAX_BACKOFF = 30.0
 """The maximum backoff of the poller for an agent whose polls time out, in seconds."""
-
-MAX_LISTED = 5
-"""The maximum number of names in a message."""
-
-MAX_KNOWN = 20
-"""The maximum number of known names in an error about an unknown one."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -129,23 +122,3 @@ def describe(failure: Failure) -> str:
 def in_brackets(failure: Failure | None) -> str:
     """Describe a failed poll in brackets, after a space; return an empty text for None."""
     return f" ({describe(failure)})" if failure else ""
-
-
-def format_list(items: Sequence[str], omitted: int = 0) -> str:
-    """Join the first ``MAX_LISTED`` items with commas, and append the number of the others as "and 12 more".
-
-    ``omitted`` is the number of items that are not in ``items`` at all.
-    """
-    shown = items[:MAX_LISTED]
-    more = len(items) - len(shown) + omitted
-    return ", ".join(shown) + (f" and {more} more" if more else "")
-
-
-def shorten(items: Sequence[str], limit: int = MAX_LISTED) -> list[str]:
-    """Return the first ``limit`` items, and "…" if there are more."""
-    return [*items[:limit], *(["…"] if len(items) > limit else [])]
-
-
-def list_known(names: Iterable[str]) -> str:
-    """Return the first ``MAX_KNOWN`` of the known names, for an error about an unknown one."""
-    return ", ".join(shorten([*islice(names, MAX_KNOWN + 1)], MAX_KNOWN))

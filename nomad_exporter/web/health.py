@@ -12,9 +12,10 @@ from typing import Any
 
 import msgspec
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base import durations
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.gaps import find_gap
-from nomad_exporter.nomad import durations
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.nomad.sources.health import encode
@@ -31,7 +32,7 @@ from nomad_exporter.verdicts.report import (
     build_report,
     clusters_with_quorum,
 )
-from nomad_exporter.verdicts.verdict import Verdict, format_list
+from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.site import (
     Site,
     evaluate_agents,

@@ -9,7 +9,7 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Remedy
 from nomad_exporter.server.http import HTTPError, Request, Response, text
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow

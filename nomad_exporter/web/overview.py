@@ -6,7 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe, find_gap
 from nomad_exporter.nomad.models import Role
@@ -16,7 +17,6 @@ from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.verdicts.verdict import format_list
 from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
 from nomad_exporter.web.strips import agent_strip, cluster_strip
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from urllib.parse import quote
 
-from nomad_exporter.clock import Clock, Instant
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response, text
 from nomad_exporter.server.lanes import Lane

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf
@@ -19,7 +20,7 @@ from nomad_exporter.verdicts.evidence import Loss
 from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.verdicts.verdict import format_list, humanize, poll_reason
+from nomad_exporter.verdicts.verdict import humanize, poll_reason
 from nomad_exporter.web.strips import Strip
 from nomad_exporter.web.texts import Moment, age_text, cluster_name, moment, span_text, time_text
 

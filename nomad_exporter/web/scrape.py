@@ -6,7 +6,7 @@ import gzip
 from collections.abc import Hashable, Iterator
 from functools import lru_cache
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import render_discovery, render_page
 from nomad_exporter.server.http import Request, Response

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.discovery.targets import target_address, target_group, target_role
 from nomad_exporter.nomad.models import Role

@@ -8,7 +8,8 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 from typing import TypeVar
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import list_known
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.metrics.render import Rendered
@@ -19,7 +20,7 @@ from nomad_exporter.verdicts.changes import DatedLine, FleetState
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, list_known
+from nomad_exporter.verdicts.verdict import Thresholds, Verdict
 
 Entries = tuple[Entry[Rendered], ...]
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.output import format_lines, to_plain_text
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
-from nomad_exporter.verdicts.verdict import format_list
 from nomad_exporter.web.episodes import ChangeRow
 from nomad_exporter.web.overview import Overview, Selection
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import groupby
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState

@@ -10,7 +10,7 @@ from importlib.resources import files
 from typing import TYPE_CHECKING, Any
 
 from nomad_exporter import __version__
-from nomad_exporter.logs import printable
+from nomad_exporter.base.text import printable
 from nomad_exporter.server.http import HTML, Response
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import time
 import pytest
 from apscheduler.schedulers import base
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.polling.timetable import PollJob
 from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import eventually

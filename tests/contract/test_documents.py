@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter import cli
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Format, Lifetime
 from nomad_exporter.metrics.render import CATALOGUE, render_agent

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from greenlet import getcurrent, greenlet
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_sim.model.event_queue import EventQueue
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.polling.schedule import MIN_BEAT_SECONDS
 from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
 from tests.simulation.loop import Loop

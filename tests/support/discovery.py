@@ -7,7 +7,7 @@ from dataclasses import replace
 from ipaddress import ip_network
 from types import SimpleNamespace
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.node_names import node_names

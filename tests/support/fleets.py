@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import (
     AgentSelf,

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import render_page
 from nomad_exporter.metrics.render import Rendered, render_agent

@@ -7,8 +7,8 @@ import logging
 import threading
 from collections.abc import Iterator
 
-from nomad_exporter import clock
-from nomad_exporter.clock import Clock
+from nomad_exporter.base import clock
+from nomad_exporter.base.clock import Clock
 from nomad_exporter.polling.schedule import Schedule
 from nomad_exporter.polling.timetable import PollJob, Timetable
 from nomad_exporter.polling.workers import Workers

@@ -11,7 +11,7 @@ from functools import partial
 
 import pytest
 
-from nomad_exporter.logs import printable
+from nomad_exporter.base.text import printable
 from tests.support.agents import RecordedAgent, scripted
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping

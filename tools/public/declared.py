@@ -7,7 +7,8 @@ from itertools import chain, product
 
 import click
 
-from nomad_exporter import cli, logs
+from nomad_exporter import cli
+from nomad_exporter.base import logs
 from nomad_exporter.cli_options import EnvOnlyOption
 from nomad_exporter.config import file, web_file
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Family, Samples, one, states
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number

@@ -8,9 +8,9 @@ from dataclasses import replace
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.clock import Clock
-from nomad_exporter.logs import printable
-from nomad_exporter.nomad import durations
+from nomad_exporter.base import durations
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources.source import KIB, Get, Reply, Source

@@ -12,8 +12,8 @@ from urllib.parse import quote
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.clock import Clock
-from nomad_exporter.logs import printable
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.source import MIB, TEXT_LIMIT, Get, LenientDecoder, NoLeader, Reply, Source, TooMany

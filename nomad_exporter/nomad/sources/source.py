@@ -10,8 +10,8 @@ from typing import Generic, Protocol, TypeVar, cast
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.clock import Clock
-from nomad_exporter.logs import printable
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter import clock
+from nomad_exporter.base import clock
 from nomad_exporter.check import collect as collect_module
 from nomad_exporter.check.collect import collect, identify
 from nomad_exporter.nomad.agent import Agent

@@ -49,7 +49,7 @@ def polled(monkeypatch: pytest.MonkeyPatch) -> list[Polled]:
         return [Snapshot(agent).after(reading(HEALTH, REFUSED)).after(reading(SELF, REFUSED)) for agent in chosen]
 
     monkeypatch.setattr("nomad_exporter.check.collect.poll_agents", poll_agents)
-    monkeypatch.setattr("nomad_exporter.clock.now", lambda: AT)
+    monkeypatch.setattr("nomad_exporter.base.clock.now", lambda: AT)
     monkeypatch.setattr("time.process_time", lambda: 0.1)
     return calls
 
@@ -176,7 +176,7 @@ def test_invalid_timeout_is_refused(text: str, problem: str, error_of: Callable[
 
 def test_wait_repeats_the_check_until_its_time_is_up(polled: list[Polled], monkeypatch: pytest.MonkeyPatch) -> None:
     clock = FakeClock()
-    monkeypatch.setattr("nomad_exporter.clock.now", clock)
+    monkeypatch.setattr("nomad_exporter.base.clock.now", clock)
     monkeypatch.setattr("time.sleep", clock.advance)
 
     assert check("--wait", "5s", "--timeout", "2s") == 2

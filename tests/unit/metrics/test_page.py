@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import UNKNOWN_LIMIT
 from nomad_exporter.metrics.render import Rendered, render_agent

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.clock import now
+from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Address, Agent, Proxy, Secret, Tls
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf

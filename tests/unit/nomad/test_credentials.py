@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.credential_files import CredentialError
+from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.nomad import credentials, tls
 from nomad_exporter.nomad.agent import Address, Agent, Tls
 from nomad_exporter.nomad.credentials import SharedCredentials

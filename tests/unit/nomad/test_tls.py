@@ -13,7 +13,7 @@ import trustme
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from nomad_exporter.credential_files import CredentialError, as_file
+from nomad_exporter.base.credential_files import CredentialError, as_file
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.tls import context, load_trust
 from tests.support.transports import ServerContext

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.cli import command
-from nomad_exporter.credential_files import CredentialError
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.tls import read_token
 from nomad_exporter.nomad.token_form import token_warning

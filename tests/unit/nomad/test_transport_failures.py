@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import requests
 
-from nomad_exporter.credential_files import read as read_credential
+from nomad_exporter.base.credential_files import read as read_credential
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.failures import Failure, FailureReason

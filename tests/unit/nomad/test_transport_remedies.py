@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.clock import now
+from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Agent, Credentials, Tls
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.sockets import Network

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.server.systemd import READY, alive_interval, notifier, reloading
 from tests.support.schedules import recorded_log
 

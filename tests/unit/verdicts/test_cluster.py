@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF

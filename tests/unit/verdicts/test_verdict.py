@@ -7,15 +7,10 @@ from itertools import product
 
 import pytest
 
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.verdict import (
-    Verdict,
-    describe,
-    format_list,
-    humanize,
-    in_brackets,
-)
+from nomad_exporter.verdicts.verdict import Verdict, describe, humanize, in_brackets
 
 
 @pytest.mark.parametrize(("question", "reason"), list(product(Question, VerdictReason)))

@@ -15,8 +15,8 @@ from urllib.parse import urljoin
 
 import pytest
 
+from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.chores import Chore
-from nomad_exporter.clock import Clock, Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.polling.store import Store

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.clock import Instant
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.polls import AGENT_INFO, POLLS
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from nomad_exporter.logs import printable
+from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.models import Check, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import MESSAGE_LIMIT, encode

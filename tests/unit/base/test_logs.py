@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter import logs
+from nomad_exporter.base import logs
 from tests.support.waiting import eventually
 
 LOG = logs.get_logger("nomad_exporter.some.module")
@@ -165,7 +165,7 @@ def test_second_set_up_replaces_the_first(capfd: pytest.CaptureFixture[str]) -> 
 
 def test_log_of_a_library_is_not_written() -> None:
     script = (
-        "import logging; from nomad_exporter import logs; logs.set_up('debug', 'logfmt');"
+        "import logging; from nomad_exporter.base import logs; logs.set_up('debug', 'logfmt');"
         "logging.getLogger('urllib3').error('Authorization: hidden-text')"
     )
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.credential_files import CredentialError, check_key, load_ca_file, read
+from nomad_exporter.base.credential_files import CredentialError, check_key, load_ca_file, read
 
 
 @pytest.mark.parametrize("content", ["b4d-t0ken", "b4d-t0ken\n", "\r\n  b4d-t0ken\t\r\n"], ids=ascii)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from nomad_exporter.clock import Instant, now
+from nomad_exporter.base.clock import Instant, now
 
 
 def test_adding_seconds_moves_both_clocks() -> None:

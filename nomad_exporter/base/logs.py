@@ -16,6 +16,8 @@ from datetime import UTC, datetime
 from queue import Full, Queue
 from typing import Any
 
+from nomad_exporter.base.text import is_printable
+
 FORMATS = ("logfmt", "json")
 LEVELS = ("debug", "info", "warn", "error")
 
@@ -29,8 +31,6 @@ _STANDARD_ERROR = 2
 
 _LEVEL_NAMES = {logging.DEBUG: "debug", logging.INFO: "info", logging.WARNING: "warn", logging.ERROR: "error"}
 _NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
-_JOINER = re.compile(r"(?<=[^\x00-\x7f])[\u200c\u200d]")
-"""A part of Persian and Indic words, and of emoji. After ASCII, it would only make two names look the same."""
 
 
 class Logger(logging.LoggerAdapter[logging.Logger]):
@@ -39,22 +39,6 @@ class Logger(logging.LoggerAdapter[logging.Logger]):
     def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[Any, MutableMapping[str, Any]]:
         exc_info = kwargs.pop("exc_info", None)
         return msg, {"exc_info": exc_info, "extra": {"fields": kwargs}}
-
-
-def printable(text: str) -> str:
-    """Return ``text`` in one line, with a space for each character that moves the cursor or reorders the line.
-
-    The texts of an agent pass here when they are decoded, other texts before a person reads them. Log lines escape such
-    characters instead.
-    """
-    if text.isprintable():
-        return text
-    return "".join(char if char.isprintable() or _JOINER.match(text, at) else " " for at, char in enumerate(text))
-
-
-def is_printable(text: str) -> bool:
-    """Return whether ``printable`` leaves ``text`` as it is."""
-    return printable(text) == text
 
 
 def get_logger(name: str) -> Logger:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from nomad_exporter.nomad import durations
+from nomad_exporter.base import durations
 
 
 @pytest.mark.parametrize(

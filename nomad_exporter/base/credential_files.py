@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from nomad_exporter.file_formats import CERTIFICATE, PRIVATE_KEY, decode, find_pem_cause
+from nomad_exporter.base.file_formats import CERTIFICATE, PRIVATE_KEY, decode, find_pem_cause
 
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS}
 """Error numbers that the exporter's own machine causes, never an agent and no file."""

@@ -1,0 +1,1 @@
+"""What every other package may use: time, logging, durations, text and the reading of credential files."""
