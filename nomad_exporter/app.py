@@ -15,11 +15,13 @@ from itertools import chain
 from typing import Any
 
 from nomad_exporter import __version__
+from nomad_exporter.agents.poller import Poller, PollGroup
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base import clock, logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import shorten
 from nomad_exporter.change_log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
-from nomad_exporter.chores import Chore
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
@@ -44,12 +46,10 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.nomad.transport import Transport, find_transport
 from nomad_exporter.open_files import needed_files, raise_file_limit, share_files
-from nomad_exporter.polling.poller import JobOutcome, Poller, PollGroup
-from nomad_exporter.polling.replication import REPLICATION_SECONDS
-from nomad_exporter.polling.schedule import Schedule
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.timetable import PollJob, Timetable
-from nomad_exporter.polling.workers import Workers
+from nomad_exporter.schedule.chores import Chore
+from nomad_exporter.schedule.schedule import Schedule
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
+from nomad_exporter.schedule.workers import Workers
 from nomad_exporter.server.guard import WebConfig
 from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, alive_interval, notifier, reloading
 from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
@@ -168,7 +168,7 @@ class Exporter:
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
         self._transports: Mapping[AgentKey, Transport] = {}
-        self._agent_jobs: Mapping[AgentKey, Sequence[PollJob]] = {}
+        self._agent_jobs: Mapping[AgentKey, Sequence[ScheduledPoll]] = {}
         self._lock = threading.Lock()
         self._discoverer = Discoverer(
             self._store,
@@ -320,22 +320,22 @@ class Exporter:
             if discovery.cluster == agent.cluster:
                 self._schedule.hasten(job_name(discovery), seconds)
 
-    def _jobs(self) -> list[PollJob]:
+    def _jobs(self) -> list[ScheduledPoll]:
         interval, timeout = self._applied.settings.discover_interval, self._applied.poll.timeout
         # The first polls are in this order: health of all agents first, so that self finds an open connection.
         polls = chain.from_iterable(zip(*self._agent_jobs.values(), strict=True))
         return [*(self._discoverer.job(each, interval, timeout) for each in self._discoveries), *polls]
 
-    def _jobs_of(self, agent: Agent, config: Config) -> list[PollJob]:
+    def _jobs_of(self, agent: Agent, config: Config) -> list[ScheduledPoll]:
         return [
             self._job(agent, source, group, interval)
             for source in enabled_sources(autopilot=config.thresholds.autopilot)
             for group, interval in _intervals(source, config.poll).items()
         ]
 
-    def _job(self, agent: Agent, source: Source[Any], group: PollGroup, interval: float) -> PollJob:
+    def _job(self, agent: Agent, source: Source[Any], group: PollGroup, interval: float) -> ScheduledPoll:
         # An agent with another address or ID is another agent, whose job is new.
-        return PollJob(
+        return ScheduledPoll(
             name=_job_name(agent, source, group),
             interval=interval,
             action=partial(self._poll, agent, source),
@@ -345,7 +345,7 @@ class Exporter:
 
     # A reload replaces the poller, and keeps the jobs of unchanged agents.
 
-    def _poll(self, agent: Agent, source: Source[Any], lateness: float) -> JobOutcome:
+    def _poll(self, agent: Agent, source: Source[Any], lateness: float) -> PollOutcome:
         return self._poller.poll(agent, source, lateness)
 
     def _wants(self, agent: Agent, source: Source[Any], group: PollGroup) -> bool:

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
+from nomad_exporter.agents.transitions import EVENTS, Change, Event, LineKind
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.nomad.agent import Agent, AgentKey
-from nomad_exporter.polling.transitions import EVENTS, Change, Event, LineKind
 from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes
 
 CHECK_SECONDS = 5.0

@@ -16,6 +16,10 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.poller import Wire, poll, sources_to_poll
+from nomad_exporter.agents.replication import REPLICATION_SECONDS
+from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Clock, Instant, now
 from nomad_exporter.check.budget import UNLIMITED, Budget, plan_budget
@@ -27,10 +31,6 @@ from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.open_files import raise_file_limit
-from nomad_exporter.polling.poller import Wire, poll, sources_to_poll
-from nomad_exporter.polling.replication import REPLICATION_SECONDS
-from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
-from nomad_exporter.polling.transitions import apply
 
 MAX_THREADS = 1000
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
 from nomad_exporter.check.collect import NOT_POLLED, is_cut_short
@@ -18,7 +19,6 @@ from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, Source, enabled_sources
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.cluster import UNKNOWN_REGION, ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.live import is_answered_by_another, poll_problem

@@ -8,6 +8,7 @@ from contextlib import closing
 from functools import partial
 from typing import Any
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.refresh import refresh
@@ -17,9 +18,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.credentials import SharedCredentials
 from nomad_exporter.nomad.sockets import Network, Waiting
 from nomad_exporter.nomad.transport import Transport
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.timetable import PollJob
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 ROUND_SECONDS = 30.0
 """The timeout of one round."""
@@ -70,21 +69,21 @@ class Discoverer:
                 self._discoveries[cluster] = known if known and known.seeds == own else with_seeds(known, own)
             return tuple(self._discoveries.values())
 
-    def job(self, discovery: Discovery, interval: float, timeout: float) -> PollJob:
+    def job(self, discovery: Discovery, interval: float, timeout: float) -> ScheduledPoll:
         """Return the job that refreshes a discovery; ``timeout`` is that of one request."""
         has_leaders = all(region.inventory.has_leader for region in discovery.regions.values())
-        return PollJob(
+        return ScheduledPoll(
             job_name(discovery),
             interval if has_leaders else min(interval, RETRY_SECONDS),
             partial(self._run, discovery.cluster, interval, timeout),
             target=(interval, timeout),
         )
 
-    def _run(self, cluster: str, interval: float, timeout: float, _: float) -> JobOutcome:
+    def _run(self, cluster: str, interval: float, timeout: float, _: float) -> PollOutcome:
         with self._lock:
             before = self._discoveries.get(cluster)
         if before is None:
-            return JobOutcome.COMPLETED
+            return PollOutcome.COMPLETED
         polled = [entry.snapshot for entry in self._store.entries() if entry.snapshot.agent.cluster == cluster]
         context = RoundContext(
             connect=lambda agent: closing(self._transport(agent, self._credentials, self._network)),
@@ -102,7 +101,7 @@ class Discoverer:
             if self._discoveries.get(cluster) is before:
                 self._discoveries[cluster] = after
         self._on_round()
-        return JobOutcome.COMPLETED
+        return PollOutcome.COMPLETED
 
 
 def job_name(discovery: Discovery) -> str:

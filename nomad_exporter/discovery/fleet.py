@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Container, Iterable
 from dataclasses import replace
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.node_names import name_nodes
@@ -13,7 +14,6 @@ from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.nodes import possible_names
-from nomad_exporter.polling.snapshot import Snapshot
 
 
 def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: Iterable[Snapshot]) -> Discovery:

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.roster import DiscoveredAgent
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext, Unanswered
 from nomad_exporter.discovery.seeds import SeedInfo, ask_seed
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.polling.attribution import is_answer_of
 
 OTHER_CLUSTER = Failure(
     FailureReason.OTHER_AGENT,

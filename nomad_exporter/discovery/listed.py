@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address, Agent, Registration
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.snapshot import Snapshot
 
 
 class ListedAgents:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.view import is_unresponsive
 
 

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from nomad_exporter.agents.attribution import is_answer_of
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext
 from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
@@ -17,8 +19,6 @@ from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Registration, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, ServerKey, is_same_server, server_key
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.polling.attribution import is_answer_of
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.view import is_unresponsive
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.snapshot import Snapshot
 
 _UNANSWERED = AgentSelf(frozenset())
 

@@ -7,6 +7,7 @@ from functools import cache
 from operator import itemgetter
 from typing import Any
 
+from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.families import ANSWERS
@@ -28,7 +29,6 @@ from nomad_exporter.metrics.family import (
 )
 from nomad_exporter.metrics.render import CATALOGUE, Chunks, Rendered, RenderedAnswer
 from nomad_exporter.nomad.sources import NODES, SELF, Source
-from nomad_exporter.polling.store import Entry
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import Evaluation
 

@@ -8,6 +8,8 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.agent_self import INFO, registered_info, unknown
@@ -33,8 +35,6 @@ from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import NODES, SELF, Source
 from nomad_exporter.nomad.sources.nodes import NODES_LIMIT, Node
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.budget import Budget
-from nomad_exporter.polling.snapshot import Snapshot, SourceState
 from nomad_exporter.verdicts.cluster import UNKNOWN_REGION
 
 CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (

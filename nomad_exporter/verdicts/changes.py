@@ -1,4 +1,4 @@
-"""Changes of verdicts and of clusters, as log lines. The changes of answers are in ``polling/transitions.py``."""
+"""Changes of verdicts and of clusters, as log lines. The changes of answers are in ``agents/transitions.py``."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason

@@ -10,10 +10,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.quorum import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict

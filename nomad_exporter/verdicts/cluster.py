@@ -10,12 +10,12 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import NODES
 from nomad_exporter.nomad.sources.nodes import Nodes
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.live import may_listen_elsewhere
 from nomad_exporter.verdicts.quorum import (

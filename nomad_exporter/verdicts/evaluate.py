@@ -7,12 +7,12 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
+from nomad_exporter.agents.attribution import is_answer_of
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.attribution import is_answer_of
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.client_quorum import NO_KNOWN_SERVERS, KnownServers, client_quorum, find_known_servers
 from nomad_exporter.verdicts.live import live, polling_problem
 from nomad_exporter.verdicts.quorum import QuorumState, build_quorum_state, quorum, quorum_verdict

@@ -7,14 +7,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache, partial
 
+from nomad_exporter.agents.attribution import OTHER_AGENT
+from nomad_exporter.agents.replication import Replication
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.attribution import OTHER_AGENT
-from nomad_exporter.polling.replication import Replication
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.live import poll_problem
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, humanize, in_brackets

@@ -9,6 +9,8 @@ from functools import cached_property
 from itertools import accumulate
 from typing import NamedTuple
 
+from nomad_exporter.agents.replication import Replication, repeated_contacts
+from nomad_exporter.agents.snapshot import Snapshot, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import (
@@ -26,8 +28,6 @@ from nomad_exporter.nomad.models import (
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, A
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.replication import Replication, repeated_contacts
-from nomad_exporter.polling.snapshot import Snapshot, SourceState
 from nomad_exporter.verdicts.verdict import Thresholds
 
 

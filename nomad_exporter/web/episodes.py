@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey, unique_name
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.polling.transitions import Event
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, DatedLine, Line
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import VerdictReason

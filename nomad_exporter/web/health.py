@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from nomad_exporter.agents.snapshot import SourceState
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
@@ -19,7 +20,6 @@ from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.nomad.sources.health import encode
-from nomad_exporter.polling.snapshot import SourceState
 from nomad_exporter.server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe, find_gap
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation

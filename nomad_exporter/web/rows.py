@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from nomad_exporter.agents.replication import stored_index
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey
@@ -12,8 +14,6 @@ from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
-from nomad_exporter.polling.replication import stored_index
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.evidence import Loss

@@ -6,11 +6,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import shared_names, unique_name
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 
 DAY = 86400
 

@@ -9,7 +9,7 @@ import pytest
 from apscheduler.schedulers import base
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.polling.timetable import PollJob
+from nomad_exporter.schedule.timetable import ScheduledPoll
 from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import eventually
 
@@ -43,7 +43,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> SteppedClock:
 def go_on(clock, runner):
     """Start a poll and a chore, and return a function that waits for three further runs of each."""
     polls, chores = Calls(), Calls()
-    runner.start(PollJob("poll", 0.05, polls), at=clock).add_chore("chore", 0.05, chores)
+    runner.start(ScheduledPoll("poll", 0.05, polls), at=clock).add_chore("chore", 0.05, chores)
 
     def wait():
         enough = polls.number + 3, chores.number + 3
@@ -55,7 +55,7 @@ def go_on(clock, runner):
 
 @pytest.mark.parametrize("step", [HOUR, -HOUR, 365 * 24 * HOUR, 1.5, -1.5])
 def test_polls_and_chores_continue_after_a_step(clock, runner, go_on, step):
-    with recorded_log("nomad_exporter.polling.schedule") as records:
+    with recorded_log("nomad_exporter.schedule.schedule") as records:
         clock.step = step
         go_on()
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Reply
 from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
-from nomad_exporter.polling.snapshot import Reading
-from nomad_exporter.polling.store import Store
 from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body

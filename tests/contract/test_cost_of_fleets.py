@@ -12,16 +12,15 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
 from nomad_exporter.check import reports
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.timetable import PollJob, Timetable
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
 from nomad_exporter.verdicts.changes import FleetState, changes, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.routes import ROUTES
@@ -141,7 +140,7 @@ def reload(fleet: Fleet) -> None:
     timetable = Timetable()
     for targets in (fleet.answers, agents):
         timetable.replace(
-            [PollJob(each.name, 5.0, lambda _: JobOutcome.COMPLETED, target=each) for each in targets], 0.0
+            [ScheduledPoll(each.name, 5.0, lambda _: PollOutcome.COMPLETED, target=each) for each in targets], 0.0
         )
 
 

@@ -11,6 +11,10 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter import cli
+from nomad_exporter.agents.history import PROOFS
+from nomad_exporter.agents.poller import poll
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Format, Lifetime
@@ -20,10 +24,6 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.polling.history import PROOFS
-from nomad_exporter.polling.poller import poll
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import Event
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.verdicts.output import to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question

@@ -11,6 +11,9 @@ from itertools import cycle
 
 import pytest
 
+from nomad_exporter.agents.poller import Poller, Wire
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import Change
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -18,9 +21,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply, enabled_sources
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import Poller, Wire
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import Change
 from nomad_sim.api.http import ApiResponse, Pending
 from nomad_sim.api.routes import NomadApi, handle
 from nomad_sim.model.cluster import Cluster

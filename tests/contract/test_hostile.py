@@ -17,7 +17,7 @@ import pytest
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as parse_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 
-from nomad_exporter.polling.workers import SPARE_THREADS
+from nomad_exporter.schedule.workers import SPARE_THREADS
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, running
 from tests.support.hostile import HOSTILE, USABLE, hostile_agents

@@ -7,14 +7,14 @@ from collections import Counter
 
 import pytest
 
+from nomad_exporter.agents.poller import Poller
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import NODES, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import Poller
-from nomad_exporter.polling.store import Store
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster

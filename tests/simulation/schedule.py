@@ -11,8 +11,8 @@ from functools import partial
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.polling.schedule import MIN_BEAT_SECONDS
-from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
+from nomad_exporter.schedule.schedule import MIN_BEAT_SECONDS
+from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable, TimetableEntry
 from tests.simulation.loop import Loop
 
 
@@ -63,7 +63,7 @@ class SimulatedSchedule:
         loop: Loop,
         chance: int,
         *,
-        jobs: Iterable[PollJob],
+        jobs: Iterable[ScheduledPoll],
         timetable: Timetable,
         on_activity: Callable[[Instant], None],
         **unused: object,
@@ -79,7 +79,7 @@ class SimulatedSchedule:
     def start(self) -> None:
         self.replace(self._first_jobs)
 
-    def replace(self, jobs: Iterable[PollJob]) -> None:
+    def replace(self, jobs: Iterable[ScheduledPoll]) -> None:
         renamed = [replace(job, name=self._alias(job.name)) for job in jobs]
         self._timetable.replace(renamed, self._loop.now)
         self._plan_beat()
@@ -118,7 +118,7 @@ class SimulatedSchedule:
             self._loop.spawn(partial(self._work, scheduled))
         self._plan_beat()
 
-    def _work(self, scheduled: ScheduledJob) -> None:
+    def _work(self, scheduled: TimetableEntry) -> None:
         self._on_activity(self._loop.clock())
         outcome = scheduled.job.action(max(0.0, self._loop.now - scheduled.due))
         self._on_activity(self._loop.clock())

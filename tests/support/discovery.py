@@ -7,6 +7,8 @@ from dataclasses import replace
 from ipaddress import ip_network
 from types import SimpleNamespace
 
+from nomad_exporter.agents.poller import Poller
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
@@ -20,8 +22,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import Poller
-from nomad_exporter.polling.store import Store
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time
 from tests.support.model_poller import ModelTransport

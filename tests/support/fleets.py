@@ -11,6 +11,9 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import (
@@ -26,9 +29,6 @@ from nomad_exporter.nomad.models import (
     Role,
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import apply
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict

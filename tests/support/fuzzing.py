@@ -14,6 +14,8 @@ from prometheus_client import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as parse_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 
+from nomad_exporter.agents.poller import Poller
+from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -23,8 +25,6 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import Poller
-from nomad_exporter.polling.store import Entry, Store
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body

@@ -6,6 +6,9 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from nomad_exporter.agents.poller import Poller, poll
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import render_page
@@ -17,9 +20,6 @@ from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import Poller, poll
-from nomad_exporter.polling.snapshot import Reading
-from nomad_exporter.polling.store import Entry, Store
 from nomad_exporter.server.http import Request, Respond, Response
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.verdict import Thresholds

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 from nomad_exporter.base import clock
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.polling.schedule import Schedule
-from nomad_exporter.polling.timetable import PollJob, Timetable
-from nomad_exporter.polling.workers import Workers
+from nomad_exporter.schedule.schedule import Schedule
+from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
+from nomad_exporter.schedule.workers import Workers
 from tests.support.waiting import PATIENCE
 
 
@@ -40,7 +40,7 @@ class ScheduleRunner:
         self.workers = Workers("poll")
         self._schedules: list[Schedule] = []
 
-    def start(self, *jobs: PollJob, at: Clock = clock.now, timetable: Timetable | None = None) -> Schedule:
+    def start(self, *jobs: ScheduledPoll, at: Clock = clock.now, timetable: Timetable | None = None) -> Schedule:
         schedule = Schedule(
             jobs=jobs,
             clock=at,

@@ -9,10 +9,10 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import Change, Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.change_log import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS, ChangeLog
-from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.transitions import Change, Event
 from nomad_exporter.verdicts.changes import FleetState, next_state
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead

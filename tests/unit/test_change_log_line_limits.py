@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.change_log import (
     MAX_EQUAL_LINES,
@@ -20,7 +21,6 @@ from nomad_exporter.change_log import (
     LineGroups,
     LineLimits,
 )
-from nomad_exporter.polling.transitions import LineKind
 from nomad_exporter.verdicts.changes import Line
 
 FAILED = LineKind("poll failed", logging.WARNING)

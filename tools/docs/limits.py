@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from nomad_exporter import change_log, open_files
+from nomad_exporter.agents import snapshot
 from nomad_exporter.base import credential_files, durations, logs
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
@@ -12,7 +13,7 @@ from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import credentials, exchange, sockets, stats
 from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.nomad.sources.source import TEXT_LIMIT
-from nomad_exporter.polling import snapshot, timetable
+from nomad_exporter.schedule import timetable
 from nomad_exporter.server import protocol
 from nomad_exporter.web import routes
 

@@ -8,6 +8,9 @@ from itertools import chain, product
 import click
 
 from nomad_exporter import cli
+from nomad_exporter.agents.history import PROOFS
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base import logs
 from nomad_exporter.cli_options import EnvOnlyOption
 from nomad_exporter.config import file, web_file
@@ -23,9 +26,6 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
-from nomad_exporter.polling.history import PROOFS
-from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.transitions import Event
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus

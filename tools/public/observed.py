@@ -15,12 +15,12 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.check.command import QUESTIONS
 from nomad_exporter.check.reports import Result, check, format_json
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
-from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import JSON, Response
 from nomad_exporter.verdicts.output import format_lines
 from nomad_exporter.verdicts.report import CheckState

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.targets import target_address
 from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.metrics.family import Family, Samples, counts, one
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.nodes import DOWN
-from nomad_exporter.polling.snapshot import Snapshot
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 

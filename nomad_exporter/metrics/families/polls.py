@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from nomad_exporter.agents.snapshot import Reading, SourceState
 from nomad_exporter.metrics.family import Family, Samples, one
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.snapshot import Reading, SourceState
 
 _SOURCE = ("source",)
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from nomad_exporter.agents.history import History, Transition
 from nomad_exporter.metrics.family import Family, Samples
-from nomad_exporter.polling.history import History, Transition
 
 _FROM_TO = ("from", "to")
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Family, Samples, one, states
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.quorum import QuorumState

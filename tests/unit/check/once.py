@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.reports import check
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.report import Report
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import HEALTHY, agent, health

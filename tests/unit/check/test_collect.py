@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import clock
 from nomad_exporter.check import collect as collect_module
 from nomad_exporter.check.collect import collect, identify
@@ -16,7 +17,6 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.polling.snapshot import Snapshot
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
 from tests.support.waiting import PATIENCE
 

@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.budget import Budget, plan_budget
 from nomad_exporter.check.collect import CUT_SHORT, collect, identify, poll_again, poll_agents
 from nomad_exporter.check.reports import check
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT

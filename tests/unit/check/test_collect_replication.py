@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.collect import collect, poll_again, poll_leaders
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.polling.snapshot import Snapshot
 from tests.support.answers import AGENT, FakeClock, FakeWire, self_body
 
 LEADER_HOST = "10.0.0.1"

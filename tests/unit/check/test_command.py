@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.command import UNKNOWN, command, polling_seconds
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock
 from tests.support.fleets import AT, reading

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.collect import NOT_POLLED
 from nomad_exporter.check.command import QUESTIONS
 from nomad_exporter.check.reports import NO_TIME_REMEDY, check, required_sources
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.verdict import Thresholds, describe

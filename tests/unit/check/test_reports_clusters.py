@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.reports import Result, check, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.output import format_lines
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState

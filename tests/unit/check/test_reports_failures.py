@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.reports import find_failures
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.polling.snapshot import Snapshot
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import after_poll
 

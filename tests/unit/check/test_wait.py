@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.check.reports import Result, check
 from nomad_exporter.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock, health
 from tests.support.fleets import AT

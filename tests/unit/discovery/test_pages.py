@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from nomad_exporter.polling.store import Store
 from tests.support.discovery import Watcher, seed
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of
 

@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Format
 from nomad_exporter.metrics.page import UNKNOWN_LIMIT
@@ -25,8 +27,6 @@ from nomad_exporter.nomad.models import (
     Role,
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Reading
-from nomad_exporter.polling.store import Store
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, page_of
 

@@ -6,13 +6,13 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.history import Transition
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.metrics.render import NAMES, SERIES_PER_HOUR, Rendered, agent_labels, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import AgentSelf, Member, Members, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.polling.history import Transition
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.transitions import apply
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, store_of
 

@@ -11,9 +11,9 @@ from itertools import pairwise
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import (
     LOGGED_QUESTIONS,
     VERDICT_EVENTS,

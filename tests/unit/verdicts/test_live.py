@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.verdicts.live import live
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Member, Members, RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.transitions import apply
 from nomad_exporter.verdicts.evaluate import CORRECT_ROLE
 from nomad_exporter.verdicts.evidence import EvidenceSource
 from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER, QuorumState

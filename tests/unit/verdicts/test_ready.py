@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import Credentials, Secret
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.transitions import apply
 from nomad_exporter.verdicts.ready import apply_lag, ready
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import age, ages, details

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.timeline import LEVELS, MINUTES, UNSEEN, Timeline, Tone

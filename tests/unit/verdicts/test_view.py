@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.verdicts.view import View, authoritative_view, build_view, is_healthy
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health

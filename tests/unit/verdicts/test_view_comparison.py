@@ -7,10 +7,10 @@ from itertools import permutations
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.snapshot import Snapshot
 from nomad_exporter.verdicts.view import View, authoritative_view, group_by_cluster, has_conflict, has_lasting_conflict
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (

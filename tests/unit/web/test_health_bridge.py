@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.polling.snapshot import Reading
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.health import bridge

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.metrics.render import Rendered, render_agent
-from nomad_exporter.polling.snapshot import Snapshot
-from nomad_exporter.polling.store import Entry, Store
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.sources import SOURCES
-from nomad_exporter.polling.store import Store
 from nomad_exporter.web.scrape import scrape_key
 from tests.support.answers import agent
 from tests.support.pages import NOW, get, handle, recorded, site_of

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.polling.snapshot import Reading
-from nomad_exporter.polling.store import Store
 from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason

@@ -15,11 +15,11 @@ from urllib.parse import urljoin
 
 import pytest
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.chores import Chore
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
-from nomad_exporter.polling.store import Store
+from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.server.http import Message, Request, request_response, text
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web import routes

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
-from nomad_exporter.polling.store import Store
 from nomad_exporter.server.http import Response, text
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web import routes

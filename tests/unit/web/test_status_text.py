@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.polling.store import Store
 from nomad_exporter.web.status_text import MAX_WIDTH
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of

@@ -6,12 +6,12 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, Reply
 from nomad_exporter.nomad.sources.nodes import Node, Nodes
-from nomad_exporter.polling.budget import Budget
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
 from tests.support.answers import agent
 from tests.support.pages import NOW, get, handle, recorded, site_of
 from tests.support.recordings import read_nodes

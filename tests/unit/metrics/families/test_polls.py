@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading, SourceState
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.polls import AGENT_INFO, POLLS
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.snapshot import Reading, SourceState
 from tests.unit.metrics.rendering import render_lines
 
 AT = Instant(wall=1_000_000.0, monotonic=50.0)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from nomad_exporter.agents.history import History, Transition, TransitionKey, zeros
 from nomad_exporter.metrics.families.transitions import CHANGES, TRANSITIONS
 from nomad_exporter.nomad.models import Members, Role
-from nomad_exporter.polling.history import History, Transition, TransitionKey, zeros
 from tests.support.answers import HEALTHY, START, health, self_answer
 from tests.unit.metrics.rendering import render_lines
 

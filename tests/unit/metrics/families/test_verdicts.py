@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.polling.snapshot import Reading, Snapshot
 from nomad_exporter.verdicts.evaluate import evaluate_agent
 from nomad_exporter.verdicts.verdict import Thresholds
 from tests.support.answers import agent as agent_called

@@ -21,9 +21,8 @@ from apscheduler.triggers.base import BaseTrigger
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import PollJob, ScheduledJob, Timetable
-from nomad_exporter.polling.workers import Workers
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable, TimetableEntry
+from nomad_exporter.schedule.workers import Workers
 
 MAX_REST_SECONDS = 5.0
 """The longest rest of the scheduler, and so the longest time until it notices a step of the wall clock."""
@@ -94,7 +93,7 @@ class Schedule:
     def __init__(
         self,
         *,
-        jobs: Iterable[PollJob],
+        jobs: Iterable[ScheduledPoll],
         clock: Clock,
         timetable: Timetable,
         workers: Workers,
@@ -117,7 +116,7 @@ class Schedule:
         self._scheduler.add_job(self._run_beat, _Trigger(self._plan_beat), id=_BEAT, next_run_time=_wall_time(0.0, at))
         self._scheduler.start()
 
-    def replace(self, jobs: Iterable[PollJob]) -> None:
+    def replace(self, jobs: Iterable[ScheduledPoll]) -> None:
         """Replace the jobs; a job that is the same as before continues unchanged, backoff included."""
         with self._lock:
             self._timetable.replace(jobs, self._clock().monotonic)
@@ -188,7 +187,7 @@ class Schedule:
 
     # The workers.
 
-    def _work(self, scheduled: ScheduledJob) -> None:
+    def _work(self, scheduled: TimetableEntry) -> None:
         """Run the job of ``scheduled``, and record the end of the run."""
         began = self._clock()
         self._on_activity(began)
@@ -201,7 +200,7 @@ class Schedule:
             self._on_skip(skipped)
         self._advance_beat(ended)
 
-    def _run(self, scheduled: ScheduledJob, lateness: float) -> JobOutcome:
+    def _run(self, scheduled: TimetableEntry, lateness: float) -> PollOutcome:
         """Run the job, ``lateness`` seconds after it was due; a job that raises an exception has completed."""
         try:
             return scheduled.job.action(lateness)
@@ -214,7 +213,7 @@ class Schedule:
                 error=type(error).__name__,
                 where=f"{frames[-1].name}:{frames[-1].lineno}",
             )
-            return JobOutcome.COMPLETED
+            return PollOutcome.COMPLETED
 
 
 def _wall_time(wait: float, at: Instant) -> datetime:

@@ -12,6 +12,9 @@ from typing import Any, Generic
 from msgspec import Struct
 from msgspec.structs import replace
 
+from nomad_exporter.agents.budget import Budget
+from nomad_exporter.agents.history import History, Identity
+from nomad_exporter.agents.replication import Contacts, Replication, update_contacts
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import Agent
@@ -21,9 +24,6 @@ from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
 from nomad_exporter.nomad.stats import Kind, Number
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Validity
-from nomad_exporter.polling.budget import Budget
-from nomad_exporter.polling.history import History, Identity
-from nomad_exporter.polling.replication import Contacts, Replication, update_contacts
 
 REGIONS_PER_HOUR = 16
 """Maximum number of regions of one agent in an hour: each is another cluster. A region changes only with a restart."""

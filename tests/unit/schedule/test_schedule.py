@@ -8,9 +8,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from nomad_exporter.polling import schedule as module
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import PollJob
+from nomad_exporter.schedule import schedule as module
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 from tests.support.schedules import Calls, RecordingHandler, ScheduleRunner
 from tests.support.waiting import PATIENCE, eventually
 
@@ -27,14 +26,16 @@ def fail(_: float) -> None:
     raise ZeroDivisionError("what an agent sent")
 
 
-def new_job(name: str = "s1 health", interval: float = 5.0, action: Callable[[float], object] = nothing) -> PollJob:
+def new_job(
+    name: str = "s1 health", interval: float = 5.0, action: Callable[[float], object] = nothing
+) -> ScheduledPoll:
     """Return a job that calls ``action`` and never counts as hung."""
 
-    def run(lateness: float) -> JobOutcome:
+    def run(lateness: float) -> PollOutcome:
         action(lateness)
-        return JobOutcome.COMPLETED
+        return PollOutcome.COMPLETED
 
-    return PollJob(name, interval, run)
+    return ScheduledPoll(name, interval, run)
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ def records() -> Iterator[list[logging.LogRecord]]:
     """Yield the records that the schedule and apscheduler log, from level warning."""
     handler = RecordingHandler()
     handler.setLevel(logging.WARNING)
-    loggers = [logging.getLogger(name) for name in ("nomad_exporter.polling.schedule", "apscheduler")]
+    loggers = [logging.getLogger(name) for name in ("nomad_exporter.schedule.schedule", "apscheduler")]
     for logger in loggers:
         logger.addHandler(handler)
     yield handler.records

@@ -9,6 +9,9 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import NodeName, Reading, Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import Change
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Agent, Secret
@@ -19,9 +22,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, Reply, Source
 from nomad_exporter.nomad.sources.source import Send
 from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.snapshot import NodeName, Reading, Snapshot
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import Change
+from nomad_exporter.schedule.timetable import PollOutcome
 
 _log = logs.get_logger(__name__)
 
@@ -97,13 +98,6 @@ class PollGroup(Enum):
     OTHERS = " of others"
 
 
-class JobOutcome(Enum):
-    """The outcome of one run of a poll job. A run has hung if a poll occupied a thread for long and then failed."""
-
-    COMPLETED = "completed"
-    HUNG = "hung"
-
-
 class Poller:
     """The polls of all agents: records every reading in ``store``.
 
@@ -145,11 +139,11 @@ class Poller:
         is_wanted = is_in_group and source in self._sources and is_to_poll(snapshot, source)
         return is_wanted and (not source.once_per_region or self._store.is_first_peer(agent))
 
-    def poll(self, agent: Agent, source: Source[Any], lateness: float = 0.0) -> JobOutcome:
+    def poll(self, agent: Agent, source: Source[Any], lateness: float = 0.0) -> PollOutcome:
         """Poll ``source`` once, ``lateness`` seconds after the poll was due, and record the reading."""
         wire = self._find_wire(agent)
         if wire is None:
-            return JobOutcome.COMPLETED
+            return PollOutcome.COMPLETED
         before = self._snapshot(agent)
         previous = before[source].answer
         polled = poll(source, wire, self._clock, self._seconds, lateness, previous)
@@ -163,7 +157,7 @@ class Poller:
         # A poll can also hang without a timeout, as in slow name resolution.
         is_slow = reading.seconds >= self._seconds / 2
         has_hung = isinstance(reading.outcome, Failure) and (is_slow or reading.outcome.reason is FailureReason.TIMEOUT)
-        return JobOutcome.HUNG if has_hung else JobOutcome.COMPLETED
+        return PollOutcome.HUNG if has_hung else PollOutcome.COMPLETED
 
     def _follow_up(self, before: Snapshot, reading: Reading[Any]) -> None:
         """Ask for the work that a recorded reading makes urgent; ``before`` is the snapshot before its poll."""

@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.history import Transition
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import Event
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
-from nomad_exporter.polling.history import Transition
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import Event
 from tests.support.answers import AGENT, REFUSED, START, self_answer
 from tests.support.waiting import PATIENCE
 

@@ -11,18 +11,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.polling.poller import JobOutcome
-from nomad_exporter.polling.timetable import (
+from nomad_exporter.schedule.timetable import (
     MAX_BACKOFF_SECONDS,
     RAMP_PER_SECOND,
     RECHECK_SECONDS,
-    PollJob,
-    ScheduledJob,
+    PollOutcome,
+    ScheduledPoll,
     Timetable,
+    TimetableEntry,
     next_due,
 )
 
-COMPLETED, HUNG = JobOutcome.COMPLETED, JobOutcome.HUNG
+COMPLETED, HUNG = PollOutcome.COMPLETED, PollOutcome.HUNG
 
 START = 5000.0
 HOUR = 3600.0
@@ -30,11 +30,11 @@ HOUR = 3600.0
 
 def new_job(
     name: str = "s1 health", interval: float = 5.0, target: str = "", is_wanted: Callable[[], bool] = lambda: True
-) -> PollJob:
-    return PollJob(name, interval, lambda _: COMPLETED, target=target, is_wanted=is_wanted)
+) -> ScheduledPoll:
+    return ScheduledPoll(name, interval, lambda _: COMPLETED, target=target, is_wanted=is_wanted)
 
 
-def new_jobs(names: Iterable[object], interval: float = 5.0) -> list[PollJob]:
+def new_jobs(names: Iterable[object], interval: float = 5.0) -> list[ScheduledPoll]:
     return [new_job(f"s{name}", interval) for name in names]
 
 
@@ -43,15 +43,15 @@ class Simulation:
 
     def __init__(
         self,
-        jobs: Iterable[PollJob],
-        outcome: Callable[[str], tuple[float, JobOutcome]] = lambda _: (0.01, COMPLETED),
+        jobs: Iterable[ScheduledPoll],
+        outcome: Callable[[str], tuple[float, PollOutcome]] = lambda _: (0.01, COMPLETED),
         timetable: Timetable | None = None,
     ) -> None:
         self.timetable, self.outcome, self.now = timetable or Timetable(), outcome, START
         self.runs: dict[str, list[float]] = {}
         self.late: dict[str, float] = {}
         self.max_running = 0
-        self._ends: list[tuple[float, int, ScheduledJob]] = []
+        self._ends: list[tuple[float, int, TimetableEntry]] = []
         self.timetable.replace(jobs, self.now)
 
     def run(self, seconds: float, beat: float = 0.05) -> Simulation:

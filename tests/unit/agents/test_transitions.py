@@ -13,13 +13,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
+from nomad_exporter.agents.history import Transition, TransitionKey
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.transitions import EVENTS, Change, Event, apply
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
-from nomad_exporter.polling.history import Transition, TransitionKey
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.transitions import EVENTS, Change, Event, apply
 from tests.support.answers import AGENT, GATEWAY, HEALTHY, REFUSED, START, health, self_answer
 
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")

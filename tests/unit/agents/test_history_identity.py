@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nomad_exporter.agents.history import MAX_IDS, Identity, agent_id
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.models import AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.history import MAX_IDS, Identity, agent_id
 from tests.support.answers import recorded, self_answer
 
 

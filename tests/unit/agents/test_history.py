@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, TransitionKey, zeros
 from nomad_exporter.nomad.models import Member, Members, Role
 from nomad_exporter.nomad.sources.members import MEMBERS_LIMIT
-from nomad_exporter.polling.history import Gossip, History, LastLeader, Transition, TransitionKey, zeros
 from tests.support.answers import HEALTHY, REFUSED, START, health, self_answer
 
 AGENT_KINDS = {Transition.RESTARTS, Transition.VERSION_CHANGES}

@@ -10,6 +10,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.poller import Poller, PollGroup, sources_to_poll
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.transitions import Change, Event
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
@@ -17,16 +21,13 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.polling.poller import JobOutcome, Poller, PollGroup, sources_to_poll
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
-from nomad_exporter.polling.transitions import Change, Event
+from nomad_exporter.schedule.timetable import PollOutcome
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
 from tests.support.pages import poll_wanted
 
 SECONDS = 4.0
 
-COMPLETED, HUNG = JobOutcome.COMPLETED, JobOutcome.HUNG
+COMPLETED, HUNG = PollOutcome.COMPLETED, PollOutcome.HUNG
 
 
 class Harness:
@@ -229,7 +230,7 @@ def test_reading_includes_the_lateness(lateness: float) -> None:
         pytest.param(MEMBERS, {**SERVER, SELF.path: TIMED_OUT}, COMPLETED, id="self times out, not members"),
     ],
 )
-def test_poll_returns_whether_it_hung(source: Source[Any], replies: Replies, outcome: JobOutcome) -> None:
+def test_poll_returns_whether_it_hung(source: Source[Any], replies: Replies, outcome: PollOutcome) -> None:
     assert Harness(replies).poller.poll(AGENT, source) is outcome
 
 
@@ -296,7 +297,7 @@ def test_removed_agent_is_not_polled_further() -> None:
 
 
 @pytest.mark.parametrize(("seconds", "outcome"), [(0.4 * SECONDS, COMPLETED), (0.6 * SECONDS, HUNG)])
-def test_slow_failure_of_any_reason_is_a_hang(seconds: float, outcome: JobOutcome) -> None:
+def test_slow_failure_of_any_reason_is_a_hang(seconds: float, outcome: PollOutcome) -> None:
     harness = Harness(DEAD, takes=seconds)
 
     assert harness.poller.poll(AGENT, HEALTH) is outcome

@@ -9,8 +9,8 @@ from functools import partial
 
 import pytest
 
-from nomad_exporter.polling import workers as module
-from nomad_exporter.polling.workers import Workers
+from nomad_exporter.schedule import workers as module
+from nomad_exporter.schedule.workers import Workers
 from tests.support.schedules import Calls
 from tests.support.waiting import PATIENCE, eventually
 

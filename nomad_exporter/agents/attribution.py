@@ -10,10 +10,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.nomad.agent import Agent, Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
-from nomad_exporter.polling.snapshot import Reading, Snapshot
 
 OTHER_AGENT = Failure(FailureReason.OTHER_AGENT, "an agent with another ID answers at this address")
 """The failure that replaces the answer of another agent."""

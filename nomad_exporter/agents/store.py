@@ -10,14 +10,14 @@ from typing import Any, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
+from nomad_exporter.agents.transitions import Change, apply
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, SOURCES, Source
 from nomad_exporter.nomad.sources.nodes import OWN_NAMES, NodeNames, Nodes
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.snapshot import Leadership, Reading, Snapshot
-from nomad_exporter.polling.transitions import Change, apply
 
 R = TypeVar("R")
 

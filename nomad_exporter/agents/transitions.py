@@ -10,12 +10,8 @@ from typing import Any
 
 from msgspec import structs
 
-from nomad_exporter.nomad.failures import Failure, failure_remedy
-from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Members, Role
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.nomad.stats import Number
-from nomad_exporter.polling.attribution import attribute
-from nomad_exporter.polling.history import (
+from nomad_exporter.agents.attribution import attribute
+from nomad_exporter.agents.history import (
     Gossip,
     History,
     Identity,
@@ -25,8 +21,12 @@ from nomad_exporter.polling.history import (
     proofs,
     zeros,
 )
-from nomad_exporter.polling.replication import Replication
-from nomad_exporter.polling.snapshot import Reading, Snapshot
+from nomad_exporter.agents.replication import Replication
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.nomad.failures import Failure, failure_remedy
+from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Members, Role
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
+from nomad_exporter.nomad.stats import Number
 
 
 class Event(StrEnum):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.polling.budget import Budget
+from nomad_exporter.agents.budget import Budget
 from tests.support.answers import START
 
 TWO_A_MINUTE: Budget[str] = Budget(2, 60.0)

@@ -16,9 +16,9 @@ import itertools
 import math
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import KW_ONLY, dataclass, field
+from enum import Enum
 
 from nomad_exporter.base import clock
-from nomad_exporter.polling.poller import JobOutcome
 
 MAX_BACKOFF_SECONDS = 30.0
 """The maximum time from a run that hung to the next one, unless the job's interval is longer."""
@@ -36,13 +36,20 @@ RECHECK_SECONDS = 1.0
 """Delay before an unwanted job is checked again. It doubles up to the job's interval."""
 
 
+class PollOutcome(Enum):
+    """The outcome of one run of a poll job. A run has hung if a poll occupied a thread for long and then failed."""
+
+    COMPLETED = "completed"
+    HUNG = "hung"
+
+
 @dataclass(frozen=True, slots=True)
-class PollJob:
+class ScheduledPoll:
     """A job that runs every ``interval`` seconds, unless ``is_wanted`` returns False when it is due."""
 
     name: str
     interval: float
-    action: Callable[[float], JobOutcome] = field(compare=False)
+    action: Callable[[float], PollOutcome] = field(compare=False)
     """Receives the seconds since the job was due."""
     _: KW_ONLY
     target: Hashable = None
@@ -51,10 +58,10 @@ class PollJob:
 
 
 @dataclass(slots=True, eq=False)
-class ScheduledJob:
+class TimetableEntry:
     """The state of one job in the timetable: when it is due, and how many runs in a row have hung."""
 
-    job: PollJob
+    job: ScheduledPoll
     due: float
     hung_runs: int = 0
     recheck: float = RECHECK_SECONDS
@@ -65,7 +72,7 @@ class ScheduledJob:
     is_removed: bool = False
 
 
-def next_due(job: PollJob, after: float, hung_runs: int = 0) -> float:
+def next_due(job: ScheduledPoll, after: float, hung_runs: int = 0) -> float:
     """Return when ``job`` is next due after ``after``, with the backoff for ``hung_runs`` runs in a row."""
     phase = clock.phase(job.name) * job.interval
     max_intervals = max(1, math.floor(MAX_BACKOFF_SECONDS / job.interval))
@@ -77,12 +84,12 @@ class Timetable:
     """When each job is due. Not safe for threads: the schedule has a lock."""
 
     def __init__(self, capacity: int = CAPACITY, reserve: int = RESERVE) -> None:
-        self._jobs: dict[str, ScheduledJob] = {}
+        self._jobs: dict[str, TimetableEntry] = {}
         self._prompt, self._put_off = _Queue(), _Queue()
         self._limits = ((self._prompt, capacity), (self._put_off, capacity - reserve))
         self._running = 0
 
-    def replace(self, jobs: Iterable[PollJob], now: float) -> None:
+    def replace(self, jobs: Iterable[ScheduledPoll], now: float) -> None:
         """Replace the jobs. A job that is the same continues unchanged, backoff included.
 
         A changed job is due at its own phase, and no later than before. Of the new jobs, ``RAMP_PER_SECOND`` become
@@ -95,7 +102,7 @@ class Timetable:
             if old and (old.job is job or old.job == job):
                 self._jobs[job.name] = before.pop(job.name)
             else:
-                self._add(_changed(old, job, now) if old else ScheduledJob(job, next(dues)))
+                self._add(_changed(old, job, now) if old else TimetableEntry(job, next(dues)))
         for scheduled in before.values():
             scheduled.is_removed = True
 
@@ -111,9 +118,9 @@ class Timetable:
             scheduled.hastened_to = min(scheduled.hastened_to, due)
         elif due < scheduled.due and (ends_backoff or not scheduled.hung_runs):
             scheduled.is_removed = True
-            self._add(ScheduledJob(scheduled.job, due))
+            self._add(TimetableEntry(scheduled.job, due))
 
-    def take(self, now: float) -> list[ScheduledJob]:
+    def take(self, now: float) -> list[TimetableEntry]:
         """Return the jobs that are to run now; each of them runs until ``end``."""
         taken = []
         for queue, limit in self._limits:
@@ -123,12 +130,12 @@ class Timetable:
                 taken.append(scheduled)
         return taken
 
-    def end(self, scheduled: ScheduledJob, outcome: JobOutcome, now: float) -> int:
+    def end(self, scheduled: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run; return how many intervals the job has skipped because it ran late or for long."""
         skipped = max(0, int((now - scheduled.due) / scheduled.job.interval))
         self._running -= 1
         scheduled.is_running = False
-        scheduled.hung_runs = scheduled.hung_runs + 1 if outcome is JobOutcome.HUNG else 0
+        scheduled.hung_runs = scheduled.hung_runs + 1 if outcome is PollOutcome.HUNG else 0
         scheduled.due = next_due(scheduled.job, now, scheduled.hung_runs)
         if not scheduled.hung_runs:
             scheduled.due = min(scheduled.due, max(scheduled.hastened_to, now))
@@ -141,33 +148,33 @@ class Timetable:
         """Return when the next job is due, infinite if all jobs run; it may be put off or removed by then."""
         return min(self._prompt.next_due(), self._put_off.next_due())
 
-    def _add(self, scheduled: ScheduledJob) -> None:
+    def _add(self, scheduled: TimetableEntry) -> None:
         self._jobs[scheduled.job.name] = scheduled
         self._push(scheduled)
 
-    def _push(self, scheduled: ScheduledJob) -> None:
+    def _push(self, scheduled: TimetableEntry) -> None:
         (self._put_off if scheduled.hung_runs else self._prompt).push(scheduled)
 
 
-def _changed(old: ScheduledJob, job: PollJob, now: float) -> ScheduledJob:
+def _changed(old: TimetableEntry, job: ScheduledPoll, now: float) -> TimetableEntry:
     """Return the state of a job whose interval or target has changed; a run of the old one goes on beside it."""
     hung_runs = old.hung_runs if old.job.target == job.target else 0
     due = next_due(job, now, hung_runs)
-    return ScheduledJob(job, due if old.is_running else min(old.due, due), hung_runs)
+    return TimetableEntry(job, due if old.is_running else min(old.due, due), hung_runs)
 
 
 class _Queue:
     """Jobs by the time when they are due."""
 
     def __init__(self) -> None:
-        self._heap: list[tuple[float, int, ScheduledJob]] = []
+        self._heap: list[tuple[float, int, TimetableEntry]] = []
         self._numbers = itertools.count()
 
-    def push(self, scheduled: ScheduledJob) -> None:
+    def push(self, scheduled: TimetableEntry) -> None:
         # The number decides between jobs that are due at the same time.
         heapq.heappush(self._heap, (scheduled.due, next(self._numbers), scheduled))
 
-    def pop_wanted(self, now: float) -> ScheduledJob | None:
+    def pop_wanted(self, now: float) -> TimetableEntry | None:
         """Return the next job that is due by ``now`` and wanted; None if there is none."""
         while self.next_due() <= now:
             _, _, scheduled = heapq.heappop(self._heap)

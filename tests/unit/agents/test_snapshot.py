@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
 
+from nomad_exporter.agents.snapshot import REGIONS_PER_HOUR, Reading, Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import RESPONSIVE, UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, Health, Members, Role
@@ -17,7 +18,6 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF
 from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.nomad.stats import Kind
 from nomad_exporter.nomad.tls import Certificates
-from nomad_exporter.polling.snapshot import REGIONS_PER_HOUR, Reading, Snapshot
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, health, self_answer
 
 LEADER = {"nomad.leader": 1}

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.poller import NAME_RETRY_SECONDS, NAME_SECONDS, with_node_name
+from nomad_exporter.agents.snapshot import NodeName, Reading
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from nomad_exporter.polling.poller import NAME_RETRY_SECONDS, NAME_SECONDS, with_node_name
-from nomad_exporter.polling.snapshot import NodeName, Reading
 from tests.support.answers import HEALTHY, REFUSED, START, FakeClock, FakeWire, health, self_answer
 
 NODE_ID = "c0ffee00-0000-4000-8000-000000000001"

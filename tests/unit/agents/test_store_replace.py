@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from nomad_exporter.agents.history import Transition
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
-from nomad_exporter.polling.history import Transition
-from nomad_exporter.polling.snapshot import Reading, Snapshot
-from nomad_exporter.polling.store import Store
 from tests.support.answers import AGENT, REFUSED, START, self_answer
 
 OTHER = replace(AGENT, name="s2")

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nomad_exporter.agents.history import PROOFS, proofs
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.polling.history import PROOFS, proofs
 from tests.support.answers import START, recorded, self_answer
 from tests.support.recordings import situations
 

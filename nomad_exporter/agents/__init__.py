@@ -1,0 +1,1 @@
+"""What is known about each agent: its polls, its snapshot, the changes between snapshots, and the store."""

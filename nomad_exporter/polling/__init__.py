@@ -1,1 +1,0 @@
-"""Polling: when each agent is polled, in which order, and what is known of each agent afterwards."""
