@@ -40,11 +40,11 @@ from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Agent, AgentKey
-from nomad_exporter.nomad.credentials import SharedCredentials
-from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.nomad.transport import Transport, find_transport
 from nomad_exporter.open_files import needed_files, raise_file_limit, share_files
 from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.schedule.schedule import Schedule

@@ -18,11 +18,11 @@ from nomad_exporter.agents.replication import Contacts, Replication, update_cont
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
 from nomad_exporter.nomad.stats import Kind, Number
-from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Validity
 
 REGIONS_PER_HOUR = 16

@@ -24,12 +24,12 @@ from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Clock, Instant, now
 from nomad_exporter.check.budget import UNLIMITED, Budget, plan_budget
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials, Warn
+from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Health
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
-from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.open_files import raise_file_limit
 
 MAX_THREADS = 1000

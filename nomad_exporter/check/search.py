@@ -17,10 +17,10 @@ from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials, Warn
-from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources.nodes import DOWN
-from nomad_exporter.nomad.transport import Transport
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict

@@ -34,7 +34,7 @@ from nomad_exporter.config.settings import (
 )
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
-from nomad_exporter.nomad.token_form import token_warning
+from nomad_exporter.nomad.client.token_form import token_warning
 
 if TYPE_CHECKING:
     from nomad_exporter.config.yaml import Node
@@ -258,7 +258,7 @@ _Check = tuple[Callable[..., object], tuple[Any, ...]]
 def _credential_checks(agent: Agent) -> Iterator[tuple[str, _Check]]:
     """Yield the check of each credential, with the field of the setting at fault if the check fails."""
     from nomad_exporter.base.credential_files import check_key  # Likewise.
-    from nomad_exporter.nomad import tls
+    from nomad_exporter.nomad.client import tls
 
     used = agent.tls
     if agent.credentials.token_file:
@@ -273,7 +273,7 @@ def _credential_checks(agent: Agent) -> Iterator[tuple[str, _Check]]:
 
 def _check_key_pair(cert_file: Path, key_file: Path) -> None:
     from nomad_exporter.base.credential_files import load_key_pair  # Likewise.
-    from nomad_exporter.nomad import tls
+    from nomad_exporter.nomad.client import tls
 
     load_key_pair(tls.unverified_context(), cert_file, key_file)
 

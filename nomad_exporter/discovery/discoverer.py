@@ -15,9 +15,9 @@ from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials
-from nomad_exporter.nomad.sockets import Network, Waiting
-from nomad_exporter.nomad.transport import Transport
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.sockets import Network, Waiting
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 ROUND_SECONDS = 30.0

@@ -13,13 +13,13 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base import clock
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import MIB, SELF, Reply
 from nomad_exporter.nomad.sources.source import ERRORS, LenientDecoder, Send
-from nomad_exporter.nomad.transport import Transport
 
 SECONDS = 2.0
 """Timeout of ``node_name``, for all its requests together."""

@@ -17,7 +17,7 @@ from nomad_exporter.check import command as check
 from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import RawSettings, load_config
-from nomad_exporter.nomad import tls
+from nomad_exporter.nomad.client import tls
 from tests.support.settings import DEFAULTS
 from tests.support.work import work
 

@@ -11,9 +11,9 @@ from collections.abc import Callable
 import pytest
 
 from nomad_exporter.nomad.agent import Address, Agent, Tls
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import Script, scripted
 from tests.support.transports import fresh_credentials, https
 from tests.support.waiting import PATIENCE, eventually

@@ -17,9 +17,9 @@ from nomad_exporter.agents.transitions import Change
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply, enabled_sources
-from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_sim.api.http import ApiResponse, Pending
 from nomad_sim.api.routes import NomadApi, handle

@@ -17,11 +17,11 @@ import trustme
 from cryptography import x509
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
+from nomad_exporter.nomad.client.sockets import Ages, Network
+from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Ages, Network
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.nomad.tls import Certificates
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import RecordedAgent, answer, scripted
 from tests.support.answers import recorded
 from tests.support.transports import fresh_credentials

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from nomad_exporter.nomad.agent import Agent, Secret
+from nomad_exporter.nomad.client.sockets import connect_timeout
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import connect_timeout
 from nomad_exporter.nomad.sources import MIB, Reply
-from nomad_exporter.nomad.tls import Certificates
 from nomad_sim.api import http
 from nomad_sim.api.routes import handle
 from tests.simulation.datacenter import Datacenter, Listener, NoListener, Process, process_of

@@ -8,6 +8,7 @@ from typing import Any
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import (
     AgentSelf,
@@ -17,7 +18,6 @@ from nomad_exporter.nomad.models import (
     Role,
 )
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.nomad.tls import Certificates
 from tests.support.recordings import situation
 
 AGENT = Agent("s1", Address("http", "127.0.0.1", 4646))

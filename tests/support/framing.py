@@ -11,10 +11,10 @@ import threading
 from random import Random
 
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import MIB, SELF
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import scripted
 from tests.support.hostile_clients import read_status
 from tests.support.transports import fresh_credentials

@@ -9,9 +9,9 @@ from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, Reply, enabled_sources
-from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.verdict import Thresholds

@@ -15,10 +15,10 @@ from nomad_exporter.metrics.page import render_page
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Reply, Source, enabled_sources
-from nomad_exporter.nomad.tls import Certificates
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.server.http import Request, Respond, Response
 from nomad_exporter.verdicts.evaluate import evaluate

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import MIB, SELF, Reply
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import RecordedAgent, Script
 from tests.support.waiting import PATIENCE
 

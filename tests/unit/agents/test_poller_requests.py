@@ -8,11 +8,11 @@ import pytest
 
 from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Members
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.tls import Certificates
 from tests.support.answers import REFUSED, START, FakeClock, FakeWire, recorded
 
 LEADER = "2.0.5/healthy/s2-leader"

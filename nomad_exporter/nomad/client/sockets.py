@@ -16,7 +16,7 @@ from weakref import WeakSet
 
 from nomad_exporter.base.clock import phase
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.blocking import BlockingCalls, TooManyCalls
+from nomad_exporter.nomad.client.blocking import BlockingCalls, TooManyCalls
 
 # Name resolution within a deadline: the system's own has no timeout.
 

@@ -16,10 +16,10 @@ from requests.adapters import HTTPAdapter
 
 from nomad_exporter.base.credential_files import EXHAUSTED
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
-from nomad_exporter.nomad.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
-from nomad_exporter.nomad.sockets import Network, connect, remaining, resolve
+from nomad_exporter.nomad.client.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
+from nomad_exporter.nomad.client.sockets import Network, connect, remaining, resolve
+from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
 from nomad_exporter.nomad.sources.source import GATEWAY_STATUSES
-from nomad_exporter.nomad.tls import Certificates, Trust, not_after, unverified_context
 
 LOOKUP_SECONDS = 0.5
 """How long the lookup of a name may delay a poll that has a connection."""

@@ -17,11 +17,11 @@ from typing import Generic, TypeVar
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.credential_files import CredentialError
-from nomad_exporter.nomad import tls
 from nomad_exporter.nomad.agent import Agent, Tls
-from nomad_exporter.nomad.blocking import BlockingCalls
-from nomad_exporter.nomad.sockets import Waiting
-from nomad_exporter.nomad.token_form import token_warning
+from nomad_exporter.nomad.client import tls
+from nomad_exporter.nomad.client.blocking import BlockingCalls
+from nomad_exporter.nomad.client.sockets import Waiting
+from nomad_exporter.nomad.client.token_form import token_warning
 
 TLS_SECONDS = 1.0
 """How often certificates and keys are compared with those that were read."""

@@ -20,13 +20,13 @@ from nomad_exporter import __version__
 from nomad_exporter.base import durations, logs
 from nomad_exporter.base.credential_files import EXHAUSTED, CredentialError
 from nomad_exporter.nomad.agent import Agent, AgentKey, Secret
-from nomad_exporter.nomad.connections import Connections, GatewayError, ProxyError, proxy_headers
-from nomad_exporter.nomad.credentials import SharedCredentials
-from nomad_exporter.nomad.exchange import InvalidResponse, Limits, TooManyBytes
+from nomad_exporter.nomad.client.connections import Connections, GatewayError, ProxyError, proxy_headers
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.exchange import InvalidResponse, Limits, TooManyBytes
+from nomad_exporter.nomad.client.sockets import ConnectTimeout, Network, connect_timeout
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import ConnectTimeout, Network, connect_timeout
 from nomad_exporter.nomad.sources import MIB, Reply
-from nomad_exporter.nomad.tls import Certificates
 
 _HEADERS = {
     "User-Agent": f"nomad-exporter/{__version__}",

@@ -11,11 +11,11 @@ import pytest
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Address, Agent, Proxy, Secret, Tls
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import RecordedAgent, free_port, scripted, sending
 from tests.support.answers import recorded
 from tests.support.proxy import running_proxy

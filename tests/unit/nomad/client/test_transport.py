@@ -16,11 +16,11 @@ import responses
 
 from nomad_exporter import __version__
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
+from nomad_exporter.nomad.client.sockets import Ages, Network
+from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Ages, Network
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.transport import Transport, find_transport
 from tests.support.agents import RecordedAgent, answer, free_port, scripted, sending
 from tests.support.answers import recorded
 from tests.support.transports import (
@@ -424,7 +424,7 @@ def test_old_connection_stays_in_use_while_the_name_is_unknown(monkeypatch: pyte
     agent = KeepAliveAgent([COMPLETE, COMPLETE])
     with scripted(agent) as address, transport(replace(address, host="localhost")) as wire:
         wire.get("/1", PATIENCE)
-        monkeypatch.setattr("nomad_exporter.nomad.connections.resolve", unknown_name)
+        monkeypatch.setattr("nomad_exporter.nomad.client.connections.resolve", unknown_name)
         reply = wire.get("/2", PATIENCE)
 
     assert reply == Reply(200, b"body")
@@ -605,7 +605,7 @@ def test_close_ends_a_hanging_handshake() -> None:
 
 # The library requests.
 
-SEND = "nomad_exporter.nomad.connections.Connections.send"
+SEND = "nomad_exporter.nomad.client.connections.Connections.send"
 """What responses replaces."""
 
 

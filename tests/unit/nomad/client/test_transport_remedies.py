@@ -9,10 +9,10 @@ import pytest
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Agent, Credentials, Tls
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.nomad.transport import Transport
 from tests.support.agents import RecordedAgent
 from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentials, tls_agent
 from tests.support.waiting import PATIENCE

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.base.credential_files import CredentialError
-from nomad_exporter.nomad import credentials, tls
 from nomad_exporter.nomad.agent import Address, Agent, Tls
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.client import credentials, tls
+from nomad_exporter.nomad.client.credentials import SharedCredentials
 from tests.support.transports import fresh_credentials
 from tests.support.waiting import PATIENCE
 

@@ -15,12 +15,12 @@ import requests
 
 from nomad_exporter.base.credential_files import read as read_credential
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
-from nomad_exporter.nomad.credentials import SharedCredentials
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.tls import Trust
+from nomad_exporter.nomad.client.transport import Transport, classify
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sockets import Network
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
-from nomad_exporter.nomad.tls import Trust
-from nomad_exporter.nomad.transport import Transport, classify
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
 from tests.support.transports import (
     CLOSED,
@@ -163,7 +163,7 @@ def test_reset_during_connect_is_a_reset(monkeypatch: pytest.MonkeyPatch) -> Non
     def reset(*_: object) -> socket.socket:
         raise ConnectionResetError(errno.ECONNRESET, "Connection reset by peer")
 
-    monkeypatch.setattr("nomad_exporter.nomad.connections.connect", reset)
+    monkeypatch.setattr("nomad_exporter.nomad.client.connections.connect", reset)
 
     assert send_request(Address("http", LOOPBACK, 4646)) == CLOSED
 

@@ -11,9 +11,9 @@ from click.testing import CliRunner
 
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.cli import command
-from nomad_exporter.nomad.credentials import SharedCredentials
-from nomad_exporter.nomad.tls import read_token
-from nomad_exporter.nomad.token_form import token_warning
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.tls import read_token
+from nomad_exporter.nomad.client.token_form import token_warning
 from tests.support.waiting import PATIENCE
 
 UUID = "b64f2a6e-7d1c-4a51-9f50-0d6c1f0e9a11"

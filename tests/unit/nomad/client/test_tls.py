@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from nomad_exporter.base.credential_files import CredentialError, as_file
 from nomad_exporter.nomad.agent import Tls
-from nomad_exporter.nomad.tls import context, load_trust
+from nomad_exporter.nomad.client.tls import context, load_trust
 from tests.support.transports import ServerContext
 
 pytestmark = pytest.mark.slow  # Real handshakes.

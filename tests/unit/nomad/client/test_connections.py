@@ -5,8 +5,8 @@ from __future__ import annotations
 import socket
 
 from nomad_exporter.nomad.agent import Address, Agent
-from nomad_exporter.nomad.connections import Connections
-from nomad_exporter.nomad.sockets import Network
+from nomad_exporter.nomad.client.connections import Connections
+from nomad_exporter.nomad.client.sockets import Network
 
 
 def connections_with(*sockets: socket.socket) -> Connections:

@@ -16,9 +16,9 @@ import pytest
 import trustme
 
 from nomad_exporter.nomad.agent import Credentials, Secret, Tls
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.nomad.transport import Transport
 from tests.support import transports
 from tests.support.agents import Script, scripted
 from tests.support.waiting import PATIENCE

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.sockets import (
+from nomad_exporter.nomad.client.sockets import (
     ConnectTimeout,
     Network,
     connect,

@@ -11,7 +11,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from nomad_exporter.nomad.exchange import (
+from nomad_exporter.nomad.client.exchange import (
     MAX_HEADERS,
     OVERHEAD_BYTES,
     Dropped,

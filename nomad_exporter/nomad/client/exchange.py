@@ -15,7 +15,7 @@ from http import HTTPStatus
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
-from nomad_exporter.nomad.sockets import Waiting, remaining
+from nomad_exporter.nomad.client.sockets import Waiting, remaining
 from nomad_exporter.nomad.sources.source import KIB, format_size
 
 OVERHEAD_BYTES = 64 * KIB

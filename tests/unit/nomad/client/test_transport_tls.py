@@ -14,9 +14,9 @@ import pytest
 import trustme
 
 from nomad_exporter.nomad.agent import Tls
+from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.nomad.tls import Certificates
 from tests.support.agents import RecordedAgent, Script, scripted, sending
 from tests.support.answers import recorded
 from tests.support.transports import (
