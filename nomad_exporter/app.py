@@ -21,7 +21,8 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base import clock, logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import shorten
-from nomad_exporter.change_log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
+from nomad_exporter.changes.fleet_state import FleetState, next_state
+from nomad_exporter.changes.log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, PollConfig
 from nomad_exporter.config.settings import SETTINGS
@@ -53,7 +54,6 @@ from nomad_exporter.schedule.workers import Workers
 from nomad_exporter.server.guard import WebConfig
 from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, alive_interval, notifier, reloading
 from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
-from nomad_exporter.verdicts.changes import FleetState, next_state
 from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5

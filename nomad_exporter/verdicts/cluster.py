@@ -28,7 +28,7 @@ from nomad_exporter.verdicts.quorum import (
     quorum_verdict,
 )
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.timeline import Tone
+from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict
 from nomad_exporter.verdicts.view import is_healthy, is_lost
 

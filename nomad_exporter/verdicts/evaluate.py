@@ -18,7 +18,7 @@ from nomad_exporter.verdicts.live import live, polling_problem
 from nomad_exporter.verdicts.quorum import QuorumState, build_quorum_state, quorum, quorum_verdict
 from nomad_exporter.verdicts.ready import identity_problems, ready
 from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.timeline import Tone
+from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
 from nomad_exporter.verdicts.view import UnseenServer, View, build_unseen_server, build_view, group_by_cluster
 

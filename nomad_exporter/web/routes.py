@@ -19,7 +19,7 @@ from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.scrape import scrape, scrape_key
 from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.site import Handler, Made, ReloadError, Route, Site, has_several, selects_several
-from nomad_exporter.web.status import status
+from nomad_exporter.web.status.page import status
 
 SELECTORS = frozenset({"agent", "agents", "instance", "name", "node", "server", "target"})
 """Parameters, in lower case, that a client may take for the one that selects an agent, which is ``agent``."""

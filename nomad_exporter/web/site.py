@@ -11,12 +11,12 @@ from typing import TypeVar
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
+from nomad_exporter.changes.fleet_state import DatedLine, FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.changes import DatedLine, FleetState
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question

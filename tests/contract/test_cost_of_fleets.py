@@ -14,6 +14,7 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
+from nomad_exporter.changes.fleet_state import FleetState, changes, next_state
 from nomad_exporter.check import reports
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -21,7 +22,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
-from nomad_exporter.verdicts.changes import FleetState, changes, next_state
 from nomad_exporter.verdicts.verdict import Thresholds
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import HEALTHY, health

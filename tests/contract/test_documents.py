@@ -16,6 +16,7 @@ from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.store import Store
 from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Format, Lifetime
 from nomad_exporter.metrics.render import CATALOGUE, render_agent
@@ -24,7 +25,6 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.verdicts.output import to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
 from nomad_exporter.verdicts.report import CheckState, Report

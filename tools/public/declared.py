@@ -12,6 +12,7 @@ from nomad_exporter.agents.history import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base import logs
+from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli_options import EnvOnlyOption
 from nomad_exporter.config import file, web_file
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
@@ -27,7 +28,6 @@ from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES,
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
-from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.evidence import EvidenceSource

@@ -12,8 +12,8 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import Change, Event
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.change_log import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS, ChangeLog
-from nomad_exporter.verdicts.changes import FleetState, next_state
+from nomad_exporter.changes.fleet_state import FleetState, next_state
+from nomad_exporter.changes.log import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS, ChangeLog
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
 from tests.support.schedules import Calls, recorded_log
@@ -40,7 +40,7 @@ class Fleet:
 @pytest.fixture
 def records() -> Iterator[list[logging.LogRecord]]:
     """Yield the records that the module logs."""
-    with recorded_log("nomad_exporter.change_log") as records:
+    with recorded_log("nomad_exporter.changes.log") as records:
         yield records
 
 
@@ -180,7 +180,7 @@ class BlockedHandler(logging.Handler):
 
 
 def test_blocked_log_blocks_no_other_thread(log: ChangeLog, fleet: Fleet) -> None:
-    handler, logger = BlockedHandler(), logging.getLogger("nomad_exporter.change_log")
+    handler, logger = BlockedHandler(), logging.getLogger("nomad_exporter.changes.log")
     thread = threading.Thread(target=log.log_changes, args=(AGENT, [FAILED]))
     with recorded_log(logger.name) as records:
         logger.addHandler(handler)

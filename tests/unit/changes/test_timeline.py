@@ -9,9 +9,10 @@ from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.verdicts.changes import FleetState, next_state
+from nomad_exporter.changes.fleet_state import FleetState, next_state
+from nomad_exporter.changes.timeline import LEVELS, MINUTES, UNSEEN, Timeline
 from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.timeline import LEVELS, MINUTES, UNSEEN, Timeline, Tone
+from nomad_exporter.verdicts.tone import Tone
 from tests.support.fleets import AT, THRESHOLDS, cluster, dead
 
 START = Instant(wall=1_800_000_000.0, monotonic=6_000.0)

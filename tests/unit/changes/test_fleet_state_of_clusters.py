@@ -10,10 +10,10 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import LineKind
+from nomad_exporter.changes.fleet_state import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.changes import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (

@@ -9,17 +9,17 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
+from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
-from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.web.overview import MAX_ROWS, Overview, Selection, build_overview
-from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, FailedPoll
+from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
-from nomad_exporter.web.texts import Moment
+from nomad_exporter.web.status.overview import MAX_ROWS, Overview, Selection, build_overview
+from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, FailedPoll
+from nomad_exporter.web.status.texts import Moment
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
 

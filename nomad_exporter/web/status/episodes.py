@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, DatedLine, Line
 from nomad_exporter.nomad.agent import AgentKey, unique_name
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.verdicts.changes import CLUSTER_EVENT, DatedLine, Line
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.web.texts import Moment, Names, cluster_name, moment, span_text
+from nomad_exporter.web.status.texts import Moment, Names, cluster_name, moment, span_text
 
 MAX_CHANGES = 12
 """How many of the newest episodes are listed."""

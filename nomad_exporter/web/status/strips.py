@@ -9,11 +9,12 @@ from itertools import groupby
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.verdicts.changes import FleetState
+from nomad_exporter.changes.fleet_state import FleetState
+from nomad_exporter.changes.timeline import LEVELS, UNSEEN, Timeline
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.timeline import LEVELS, UNSEEN, Timeline, Tone
-from nomad_exporter.web.texts import span_text
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.texts import span_text
 
 Texts = tuple[str, ...]
 """What the tones mean, the worst first."""

@@ -13,8 +13,8 @@ from nomad_exporter.agents.transitions import EVENTS, Change, Event, LineKind
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import name_agents
+from nomad_exporter.changes.fleet_state import DatedLine, FleetState, Line, changes
 from nomad_exporter.nomad.agent import Agent, AgentKey
-from nomad_exporter.verdicts.changes import DatedLine, FleetState, Line, changes
 
 CHECK_SECONDS = 5.0
 """How often verdicts are evaluated for the log while no reading has news."""

@@ -4,24 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import StrEnum
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.verdicts.tone import Tone
 
 MINUTES = 60
 """How many minutes a timeline reaches back."""
 
 START_SECONDS = 60.0
 """How long a first state must be unknown to count."""
-
-
-class Tone(StrEnum):
-    """How bad something is, the worst first: its colour and its symbol on the page."""
-
-    BAD = "bad"
-    WARN = "warn"
-    UNKNOWN = "unknown"
-    OK = "ok"
 
 
 LEVELS: Sequence[Tone | None] = (None, *reversed(Tone))

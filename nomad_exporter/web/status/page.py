@@ -14,9 +14,6 @@ from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.web.episodes import ChangeRow, recent_changes
-from nomad_exporter.web.overview import Overview, Selection, build_overview
-from nomad_exporter.web.rows import agent_facts
 from nomad_exporter.web.site import (
     Route,
     Site,
@@ -26,9 +23,12 @@ from nomad_exporter.web.site import (
     require_clusters,
     select_agents,
 )
-from nomad_exporter.web.status_text import render_text
+from nomad_exporter.web.status.episodes import ChangeRow, recent_changes
+from nomad_exporter.web.status.overview import Overview, Selection, build_overview
+from nomad_exporter.web.status.plain_text import render_text
+from nomad_exporter.web.status.rows import agent_facts
+from nomad_exporter.web.status.texts import Names, time_text
 from nomad_exporter.web.templates import render_html
-from nomad_exporter.web.texts import Names, time_text
 
 REFRESH_SECONDS = ("5", "15", "60")
 """The choices of ``?refresh=`` that the page offers; any whole number of seconds and ``off`` are accepted."""

@@ -9,16 +9,16 @@ from dataclasses import dataclass
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe, find_gap
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.changes import FleetState
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.timeline import Tone
-from nomad_exporter.web.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
-from nomad_exporter.web.strips import agent_strip, cluster_strip
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
+from nomad_exporter.web.status.strips import agent_strip, cluster_strip
 
 MAX_ROWS = 25
 """How many agents of a group are listed; the others are counted."""

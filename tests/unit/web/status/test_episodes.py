@@ -7,11 +7,11 @@ from collections.abc import Mapping
 import pytest
 
 from nomad_exporter.agents.transitions import EVENTS, LineKind
+from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.verdicts.changes import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
-from nomad_exporter.web.episodes import build_episodes
-from nomad_exporter.web.texts import Names
+from nomad_exporter.web.status.episodes import build_episodes
+from nomad_exporter.web.status.texts import Names
 from tests.support.answers import agent
 from tests.support.pages import NOW, fleet, recorded
 

@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.web.rows import cluster_news
+from nomad_exporter.web.status.rows import cluster_news
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
 
 

@@ -13,8 +13,8 @@ from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.output import format_lines, to_plain_text
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
-from nomad_exporter.web.episodes import ChangeRow
-from nomad_exporter.web.overview import Overview, Selection
+from nomad_exporter.web.status.episodes import ChangeRow
+from nomad_exporter.web.status.overview import Overview, Selection
 
 MAX_WIDTH = 120
 """The maximum width of the lines that no program reads."""

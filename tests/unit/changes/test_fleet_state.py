@@ -12,9 +12,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.changes import (
+from nomad_exporter.changes.fleet_state import (
     LOGGED_QUESTIONS,
     VERDICT_EVENTS,
     FleetState,
@@ -25,6 +23,8 @@ from nomad_exporter.verdicts.changes import (
     next_state,
     verdict_changes,
 )
+from nomad_exporter.nomad.agent import Address
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, leaderless, without

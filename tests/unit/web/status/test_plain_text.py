@@ -8,7 +8,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.web.status_text import MAX_WIDTH
+from nomad_exporter.web.status.plain_text import MAX_WIDTH
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 

@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 
 from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.base.text import name_agents
-from nomad_exporter.change_log import (
+from nomad_exporter.changes.fleet_state import Line
+from nomad_exporter.changes.log import (
     MAX_EQUAL_LINES,
     MAX_GROUPS,
     MAX_LINES,
@@ -21,7 +22,6 @@ from nomad_exporter.change_log import (
     LineGroups,
     LineLimits,
 )
-from nomad_exporter.verdicts.changes import Line
 
 FAILED = LineKind("poll failed", logging.WARNING)
 RECOVERED = LineKind("agent recovered")
