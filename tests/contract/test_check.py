@@ -424,7 +424,7 @@ def test_name_outside_the_output_encoding_is_escaped() -> None:
 
 def test_check_does_not_import_the_server() -> None:
     script = (
-        "import sys; from nomad_exporter import cli; cli._run(sys.argv[1:]);"
+        "import sys; from nomad_exporter.cli import entry; entry._run(sys.argv[1:]);"
         "print(*sorted({name.partition('.')[0] for name in sys.modules}))"
     )
     with RecordedAgent(FOLLOWER) as agent:

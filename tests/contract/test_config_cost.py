@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 import trustme
 
-from nomad_exporter import cli
-from nomad_exporter.check import command as check
+from nomad_exporter.cli import entry
+from nomad_exporter.cli.check import command as check
 from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import RawSettings, load_config
@@ -28,7 +28,7 @@ MAX_GROWTH = 11.0
 
 @pytest.fixture(autouse=True)
 def _poll_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nomad_exporter.check.collect.poll_agents", None)
+    monkeypatch.setattr("nomad_exporter.cli.check.collect.poll_agents", None)
     for name in [name for name in os.environ if name.startswith("NOMAD_")]:
         monkeypatch.delenv(name)
 
@@ -77,7 +77,7 @@ def count_calls(monkeypatch: pytest.MonkeyPatch, module: Any, name: str) -> list
 
 def config_check(path: str) -> None:
     """Run ``--config.check``, which must find no error."""
-    assert cli.command().main(["--config.file", path, "--config.check"], standalone_mode=False) == 0
+    assert entry.command().main(["--config.file", path, "--config.check"], standalone_mode=False) == 0
 
 
 def growth(task: Callable[[str], object], small: str, large: str) -> float:
@@ -148,12 +148,12 @@ def test_file_is_parsed_once_for_a_start_that_fails(write: WriteFleet, monkeypat
     def run(*_: object) -> int:
         raise ConfigError("listen", ":1: Permission denied")
 
-    monkeypatch.setattr("nomad_exporter.app.run", run)
+    monkeypatch.setattr("nomad_exporter.app.exporter.run", run)
     parsed = count_calls(monkeypatch, yaml, "compose")
     path = write(2, end="web: {listen_address: [':1']}\n")
 
     with pytest.raises(DocumentError, match=r"fleet-2\.yml:4: web\.listen_address: :1: Permission denied$"):
-        cli.command().main(["--config.file", path], standalone_mode=False)
+        entry.command().main(["--config.file", path], standalone_mode=False)
 
     assert len(parsed) == 1
 

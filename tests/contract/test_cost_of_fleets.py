@@ -15,7 +15,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.changes.fleet_state import FleetState, changes, next_state
-from nomad_exporter.check import reports
+from nomad_exporter.cli.check import reports
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter import cli
 from nomad_exporter.agents.history import PROOFS
 from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.store import Store
 from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Format, Lifetime
 from nomad_exporter.metrics.render import CATALOGUE, render_agent
@@ -162,7 +162,7 @@ def test_options_of_commands_exist(name: str) -> None:
 
 def options() -> set[str]:
     """Return the options of all commands."""
-    commands = [cli.command(), *(lazy.load() for lazy in cli.COMMANDS.values())]
+    commands = [entry.command(), *(lazy.load() for lazy in entry.COMMANDS.values())]
     return {option for command in commands for parameter in command.params for option in parameter.opts}
 
 
@@ -271,8 +271,8 @@ def test_example_fleet_is_valid(monkeypatch: pytest.MonkeyPatch) -> None:
         configs.append(config)
         return 0
 
-    monkeypatch.setattr("nomad_exporter.app.run", run)
-    cli.command().main(["--config.file", str(ROOT / "examples/fleet.yml")], standalone_mode=False)
+    monkeypatch.setattr("nomad_exporter.app.exporter.run", run)
+    entry.command().main(["--config.file", str(ROOT / "examples/fleet.yml")], standalone_mode=False)
 
     assert [agent.name for agent in configs[0].agents] == ["server-1", "server-2", "client-1", "lab"]
     assert {agent.tls.server_name for agent in configs[0].agents} == {"server.global.nomad", "client.global.nomad"}

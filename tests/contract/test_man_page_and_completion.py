@@ -9,14 +9,14 @@ import pytest
 from click.shell_completion import ShellComplete
 from click.testing import CliRunner
 
-from nomad_exporter import cli
+from nomad_exporter.cli import entry
 from tools.packaging.man_page import escape, render_man_page
 
-COMMANDS = [[], *([name] for name in cli.COMMANDS)]
+COMMANDS = [[], *([name] for name in entry.COMMANDS)]
 
 
 def flags_in_help(command):
-    text = CliRunner().invoke(cli.command(), [*command, "--help"]).output
+    text = CliRunner().invoke(entry.command(), [*command, "--help"]).output
     flags = re.findall(r"^  (?:-h, )?(--\S+)(?: \S+)?(?:  |$)", text, re.MULTILINE)
     assert "--help" in flags
     return flags
@@ -34,6 +34,6 @@ def test_text_is_never_taken_for_roff():
 
 @pytest.mark.parametrize("command", COMMANDS, ids=str)
 def test_shells_complete_the_flags_of_the_help(command):
-    offered = ShellComplete(cli.command(), {}, "nomad-exporter", "").get_completions([*command], "--")
+    offered = ShellComplete(entry.command(), {}, "nomad-exporter", "").get_completions([*command], "--")
 
     assert {item.value for item in offered} == set(flags_in_help(command))

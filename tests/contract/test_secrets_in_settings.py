@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import trustme
 
-from nomad_exporter.cli import command
-from nomad_exporter.cli_options import print_error
+from nomad_exporter.cli.entry import command
+from nomad_exporter.cli.options import print_error
 from nomad_exporter.config.settings import AGENT, SETTINGS
 from nomad_exporter.config.web_file import SECTIONS
 from tests.contract.test_secrets import visible_text

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Any
 
-from nomad_exporter import cli
+from nomad_exporter.cli import entry
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family, Format
@@ -32,7 +32,7 @@ def settings() -> str:
 
 
 def _file_options() -> Iterator[Row]:
-    for option in cli.command().params:
+    for option in entry.command().params:
         if option.opts[0].startswith("--config."):
             variables = [option.envvar] if isinstance(option.envvar, str) else option.envvar or ()
             yield f"`{option.opts[0]}`", code_list(variables), mark_code(getattr(option, "help", ""))

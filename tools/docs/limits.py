@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from nomad_exporter import open_files
 from nomad_exporter.agents import snapshot
+from nomad_exporter.app import open_files
 from nomad_exporter.base import credential_files, durations, logs
 from nomad_exporter.changes import log as change_log
 from nomad_exporter.config import load, yaml

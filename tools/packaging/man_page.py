@@ -8,7 +8,8 @@ from typing import Any
 
 import click
 
-from nomad_exporter import __version__, cli
+from nomad_exporter import __version__
+from nomad_exporter.cli import entry
 
 _PAGE = r""".TH NOMAD-EXPORTER 1 {day} "nomad-exporter {version}"
 .nh
@@ -60,9 +61,11 @@ class Roff(click.HelpFormatter):
 
 def render_man_page(day: date) -> str:
     """Return the page nomad-exporter(1)."""
-    exporter = cli.command()
+    exporter = entry.command()
     root = click.Context(exporter, info_name=exporter.name, **exporter.context_settings)
-    others = {f"COMMAND {name.upper()}": click.Context(lazy.load(), root, name) for name, lazy in cli.COMMANDS.items()}
+    others = {
+        f"COMMAND {name.upper()}": click.Context(lazy.load(), root, name) for name, lazy in entry.COMMANDS.items()
+    }
     roff, usages = Roff(), []
     for heading, context in {"DESCRIPTION": root, **others}.items():
         usages.append(" ".join((context.command_path, *context.command.collect_usage_pieces(context))))

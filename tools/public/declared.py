@@ -7,13 +7,13 @@ from itertools import chain, product
 
 import click
 
-from nomad_exporter import cli
 from nomad_exporter.agents.history import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base import logs
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
-from nomad_exporter.cli_options import EnvOnlyOption
+from nomad_exporter.cli import entry
+from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.config import file, web_file
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
@@ -48,7 +48,7 @@ _ALL_NAMES = (*SETTINGS.values(), *FORMER.values())
 
 def flags() -> Iterator[str]:
     """Yield the flags and the arguments of each command, with what they accept."""
-    commands = {"nomad-exporter": cli.command(), **{name: lazy.load() for name, lazy in cli.COMMANDS.items()}}
+    commands = {"nomad-exporter": entry.command(), **{name: lazy.load() for name, lazy in entry.COMMANDS.items()}}
     for name, command in commands.items():
         for parameter in command.get_params(click.Context(command, **command.context_settings)):
             if not isinstance(parameter, EnvOnlyOption):
@@ -94,8 +94,8 @@ def paths() -> Iterator[str]:
 def exit_codes() -> Iterator[str]:
     yield from (f"check {state.value} {state.name}" for state in CheckState)
     yield "nomad-exporter 0 success"
-    yield f"nomad-exporter {cli.USAGE_ERROR} wrong command line or setting"
-    yield f"nomad-exporter {cli.INTERNAL_ERROR} internal error"
+    yield f"nomad-exporter {entry.USAGE_ERROR} wrong command line or setting"
+    yield f"nomad-exporter {entry.INTERNAL_ERROR} internal error"
 
 
 def events() -> Iterator[str]:

@@ -16,8 +16,8 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.agents.store import Store
-from nomad_exporter.check.command import QUESTIONS
-from nomad_exporter.check.reports import Result, check, format_json
+from nomad_exporter.cli.check.command import QUESTIONS
+from nomad_exporter.cli.check.reports import Result, check, format_json
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.app import Exporter
+from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.load import RawSettings, load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.web.site import ReloadError

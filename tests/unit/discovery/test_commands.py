@@ -7,9 +7,9 @@ from functools import partial
 
 import pytest
 
-from nomad_exporter import cli
-from nomad_exporter.app import Exporter
-from nomad_exporter.cli_options import ERRORS
+from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.cli import entry
+from nomad_exporter.cli.options import ERRORS
 from nomad_exporter.nomad.sources import Reply
 from tests.support.discovery import Watcher
 from tests.support.pages import NOW, get, handle
@@ -21,13 +21,13 @@ FLAGS = ("--nomad.discover", f"--nomad.address={ADDRESS}")
 
 
 def main(*arguments):
-    return cli.command().main([*arguments], standalone_mode=False)
+    return entry.command().main([*arguments], standalone_mode=False)
 
 
 @pytest.fixture
 def load(monkeypatch, tmp_path):
     """Return a function from flags, or from the text of a file, to the configuration."""
-    monkeypatch.setattr("nomad_exporter.app.run", lambda config, *_: config)
+    monkeypatch.setattr("nomad_exporter.app.exporter.run", lambda config, *_: config)
     monkeypatch.setattr("signal.signal", lambda *_: None)
 
     def load(*flags, file=""):

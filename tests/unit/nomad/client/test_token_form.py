@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from nomad_exporter.base.credential_files import CredentialError
-from nomad_exporter.cli import command
+from nomad_exporter.cli.entry import command
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.tls import read_token
 from nomad_exporter.nomad.client.token_form import token_warning

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from nomad_exporter.open_files import FILES_PER_AGENT, files_for_polls
+from nomad_exporter.app.open_files import FILES_PER_AGENT, files_for_polls
 
 FAIR_SHARE = 0.5
 """The part of the polling time that an agent must have had."""

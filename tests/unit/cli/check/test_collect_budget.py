@@ -9,18 +9,18 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.budget import Budget, plan_budget
-from nomad_exporter.check.collect import CUT_SHORT, collect, identify, poll_again, poll_agents
-from nomad_exporter.check.reports import check
+from nomad_exporter.cli.check.budget import Budget, plan_budget
+from nomad_exporter.cli.check.collect import CUT_SHORT, collect, identify, poll_again, poll_agents
+from nomad_exporter.cli.check.reports import check
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT
-from tests.unit.check.once import ONCE, TIMED_OUT, failed, report_of, server
-from tests.unit.check.test_collect import CLIENT, FOLLOWER, NO_HEALTH, replies
-from tests.unit.check.test_collect_replication import Server, polled
+from tests.unit.cli.check.once import ONCE, TIMED_OUT, failed, report_of, server
+from tests.unit.cli.check.test_collect import CLIENT, FOLLOWER, NO_HEALTH, replies
+from tests.unit.cli.check.test_collect_replication import Server, polled
 
 ORDINARY = Budget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 """The budget of a check of four seconds. One thread makes the order of the polls certain."""

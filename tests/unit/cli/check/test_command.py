@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.command import UNKNOWN, command, polling_seconds
+from nomad_exporter.cli.check.command import UNKNOWN, command, polling_seconds
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
@@ -48,7 +48,7 @@ def polled(monkeypatch: pytest.MonkeyPatch) -> list[Polled]:
         calls.append(Polled(chosen, set(sources), seconds))
         return [Snapshot(agent).after(reading(HEALTH, REFUSED)).after(reading(SELF, REFUSED)) for agent in chosen]
 
-    monkeypatch.setattr("nomad_exporter.check.collect.poll_agents", poll_agents)
+    monkeypatch.setattr("nomad_exporter.cli.check.collect.poll_agents", poll_agents)
     monkeypatch.setattr("nomad_exporter.base.clock.now", lambda: AT)
     monkeypatch.setattr("time.process_time", lambda: 0.1)
     return calls
@@ -230,7 +230,7 @@ def test_every_error_is_unknown(error_of: Callable[..., str], monkeypatch: pytes
     assert error_of("--nomad.cert-file", "cert") == "--nomad.cert-file requires --nomad.key-file"
     assert error_of("sleepy").startswith("Invalid value for ")
     assert error_of("--config.file", "/no/such/file") == "--config.file /no/such/file: No such file or directory"
-    monkeypatch.setattr("nomad_exporter.check.command.load_config", lambda *_: 1 / 0)
+    monkeypatch.setattr("nomad_exporter.cli.check.command.load_config", lambda *_: 1 / 0)
     assert error_of().startswith("internal error, please report it: ZeroDivisionError in test_command.py:")
 
 

@@ -18,6 +18,8 @@ from nomad_exporter import __version__
 from nomad_exporter.agents.poller import Poller, PollGroup
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Store
+from nomad_exporter.app.listeners import format_address, open_listeners
+from nomad_exporter.app.open_files import needed_files, raise_file_limit, share_files
 from nomad_exporter.base import clock, logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import shorten
@@ -37,7 +39,6 @@ from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECOND
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.discovery.node_names import node_names
-from nomad_exporter.listeners import format_address, open_listeners
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Agent, AgentKey
@@ -46,7 +47,6 @@ from nomad_exporter.nomad.client.sockets import Network
 from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.open_files import needed_files, raise_file_limit, share_files
 from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable

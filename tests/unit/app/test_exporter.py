@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.app import Exporter
+from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.metrics.family import Format
@@ -29,7 +29,7 @@ ERRORS = [
 @pytest.fixture
 def records() -> Iterator[list[logging.LogRecord]]:
     """Yield the records that the module logs."""
-    with recorded_log("nomad_exporter.app") as records:
+    with recorded_log("nomad_exporter.app.exporter") as records:
         yield records
 
 

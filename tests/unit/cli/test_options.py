@@ -7,7 +7,7 @@ from typing import Any
 import click
 import pytest
 
-from nomad_exporter.cli_options import Value, from_context, help_text, options
+from nomad_exporter.cli.options import Value, from_context, help_text, options
 from nomad_exporter.config.load import RawSettings
 from nomad_exporter.config.settings import SETTINGS, Setting
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 import pytest
 
-from nomad_exporter.cli import command
+from nomad_exporter.cli.entry import command
 
 
 @pytest.mark.parametrize(

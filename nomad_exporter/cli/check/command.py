@@ -19,7 +19,7 @@ import click
 
 from nomad_exporter.base import clock
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cli_options import (
+from nomad_exporter.cli.options import (
     CONTEXT,
     EPILOG,
     GroupedHelp,
@@ -185,10 +185,10 @@ def _check(
         _require_agents(names, listed)
     names = frozenset([config.own_agent] if config.own_agent and not (names or clusters) else names)
 
-    from nomad_exporter.check import reports
-    from nomad_exporter.check.collect import poll_agents
-    from nomad_exporter.check.search import Search
-    from nomad_exporter.check.wait import wait
+    from nomad_exporter.cli.check import reports
+    from nomad_exporter.cli.check.collect import poll_agents
+    from nomad_exporter.cli.check.search import Search
+    from nomad_exporter.cli.check.wait import wait
     from nomad_exporter.verdicts.output import format_lines
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.collect import NOT_POLLED
-from nomad_exporter.check.command import QUESTIONS
-from nomad_exporter.check.reports import NO_TIME_REMEDY, check, required_sources
+from nomad_exporter.cli.check.collect import NOT_POLLED
+from nomad_exporter.cli.check.command import QUESTIONS
+from nomad_exporter.cli.check.reports import NO_TIME_REMEDY, check, required_sources
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
@@ -18,7 +18,7 @@ from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.verdict import Thresholds, describe
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import AT, NO_LEADER, after_poll, autopilot, client, cluster, self_answer
-from tests.unit.check.once import (
+from tests.unit.cli.check.once import (
     ALL,
     DENIED,
     EXPIRED,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.reports import check
+from nomad_exporter.cli.check.reports import check
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF

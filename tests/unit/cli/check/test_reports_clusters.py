@@ -10,7 +10,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.reports import Result, check, format_json
+from nomad_exporter.cli.check.reports import Result, check, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.verdicts.output import format_lines
@@ -18,7 +18,7 @@ from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
-from tests.unit.check.once import ALL, DENIED, ONCE, TIMED_OUT, UNRESOLVED, failed, server
+from tests.unit.cli.check.once import ALL, DENIED, ONCE, TIMED_OUT, UNRESOLVED, failed, server
 
 HEALTHY = [server(1), server(2), server(3)]
 DEAD = [failed(number, REFUSED) for number in (1, 2, 3)]

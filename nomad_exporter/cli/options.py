@@ -16,7 +16,7 @@ from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.cli_arguments import explain_stray
+from nomad_exporter.cli.arguments import explain_stray
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import RawSettings

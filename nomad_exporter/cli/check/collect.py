@@ -20,9 +20,10 @@ from nomad_exporter.agents.poller import Wire, poll, sources_to_poll
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
+from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Clock, Instant, now
-from nomad_exporter.check.budget import UNLIMITED, Budget, plan_budget
+from nomad_exporter.cli.check.budget import UNLIMITED, Budget, plan_budget
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.sockets import Network
@@ -30,7 +31,6 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Health
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
-from nomad_exporter.open_files import raise_file_limit
 
 MAX_THREADS = 1000
 

@@ -15,8 +15,8 @@ import click
 import pytest
 
 from nomad_exporter import __version__
-from nomad_exporter.cli import COMMANDS, LIBRARY_VARIABLES, command
-from nomad_exporter.cli_options import help_text
+from nomad_exporter.cli.entry import COMMANDS, LIBRARY_VARIABLES, command
+from nomad_exporter.cli.options import help_text
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
@@ -44,7 +44,7 @@ def load(monkeypatch: pytest.MonkeyPatch) -> LoadArguments:
             configs.append(config)
             return 0
 
-        monkeypatch.setattr("nomad_exporter.app.run", run_exporter)
+        monkeypatch.setattr("nomad_exporter.app.exporter.run", run_exporter)
         assert command().main([*arguments], standalone_mode=False) == 0
         (config,) = configs
         return config
@@ -427,7 +427,7 @@ def test_reload_refuses_a_telemetry_path_that_would_fail_the_next_start(
         file.write_text("web: {telemetry_path: /health}")
         load_config()
 
-    monkeypatch.setattr("nomad_exporter.app.run", reload)
+    monkeypatch.setattr("nomad_exporter.app.exporter.run", reload)
 
     with pytest.raises(DocumentError, match=r"fleet\.yml:1: web\.telemetry_path: must not be the path of another page"):
         command().main([f"--config.file={file}"], standalone_mode=False)
@@ -445,7 +445,7 @@ def test_config_check_prints_summary_and_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     started: list[Config] = []
-    monkeypatch.setattr("nomad_exporter.app.run", started.append)
+    monkeypatch.setattr("nomad_exporter.app.exporter.run", started.append)
 
     code = command().main(
         ["--config.check", "--nomad.address", "http://user:hidden-1@nomad:4646", "--nomad.agent-name", "n1"],
@@ -578,7 +578,7 @@ def test_unix_socket_in_use_is_refused_and_kept(tmp_path: Path) -> None:
 @pytest.mark.parametrize("number", ["SIGTERM", "SIGINT"])
 def test_signal_during_start_exits_cleanly(number: str, arguments: list[str]) -> None:
     script = (
-        "import os, signal; from nomad_exporter import app, cli;"
+        "import os, signal; from nomad_exporter import cli; from nomad_exporter.app import exporter as app;"
         f"app.run = lambda *_: os.kill(os.getpid(), signal.{number}) or 1; cli.main()"
     )
 
@@ -593,7 +593,7 @@ def test_signal_during_start_exits_cleanly(number: str, arguments: list[str]) ->
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_ends_check_without_a_result(number: signal.Signals) -> None:
     script = (
-        "import os; from nomad_exporter import cli; from nomad_exporter.check import command;"
+        "import os; from nomad_exporter import cli; from nomad_exporter.cli.check import command;"
         f"command.load_config = lambda *_: os.kill(os.getpid(), {number:d}); cli.main()"
     )
 
@@ -665,7 +665,10 @@ def test_value_that_equals_a_command_selects_no_command() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", [["--help"], ["check", "--help"], ["--version"]], ids=" ".join)
 def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> None:
-    script = "import sys; from nomad_exporter import cli; cli._run(sys.argv[1:]); print(*sys.modules, file=sys.stderr)"
+    script = (
+        "import sys; from nomad_exporter.cli import entry;"
+        "entry._run(sys.argv[1:]); print(*sys.modules, file=sys.stderr)"
+    )
     ended = subprocess.run([sys.executable, "-c", script, *flags], env=environment(), capture_output=True, text=True)
 
     loaded = {name.partition(".")[0] for name in ended.stderr.split()}
@@ -680,7 +683,7 @@ def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> No
         "uvicorn",
         "prometheus_client",
     }
-    assert ("nomad_exporter.check.command" in ended.stderr.split()) == ("check" in flags)
+    assert ("nomad_exporter.cli.check.command" in ended.stderr.split()) == ("check" in flags)
 
 
 @pytest.mark.slow
@@ -702,15 +705,15 @@ def test_help_lists_commands(name: str, capsys: pytest.CaptureFixture[str]) -> N
 @pytest.mark.parametrize(
     ("patched", "arguments", "code"),
     [
-        pytest.param("cli.load_config", [], 70, id="exporter"),
-        pytest.param("cli._run", ["check"], 70, id="outside of check"),
-        pytest.param("check.command.load_config", ["check"], 3, id="check"),
+        pytest.param("cli.entry.load_config", [], 70, id="exporter"),
+        pytest.param("cli.entry._run", ["check"], 70, id="outside of check"),
+        pytest.param("cli.check.command.load_config", ["check"], 3, id="check"),
     ],
 )
 def test_internal_error_is_one_line(patched: str, arguments: list[str], code: int) -> None:
     script = (
-        "import nomad_exporter.cli, nomad_exporter.check.command;"
-        f"nomad_exporter.{patched} = lambda *_: {{}}[0]; nomad_exporter.cli.main()"
+        "import nomad_exporter.cli.entry, nomad_exporter.cli.check.command;"
+        f"nomad_exporter.{patched} = lambda *_: {{}}[0]; nomad_exporter.cli.entry.main()"
     )
 
     ended = subprocess.run(

@@ -20,7 +20,7 @@ import click
 
 from nomad_exporter import __version__
 from nomad_exporter.base.text import format_list, printable
-from nomad_exporter.cli_options import (
+from nomad_exporter.cli.options import (
     CONTEXT,
     EPILOG,
     ERRORS,
@@ -64,7 +64,7 @@ class LazyCommand:
 
 
 def _check() -> click.Command:
-    from nomad_exporter.check.command import command
+    from nomad_exporter.cli.check.command import command
 
     return command()
 
@@ -183,7 +183,7 @@ def _command(context: click.Context, only_check: bool = False, auto_reload: bool
             return _check_config(config, file)
         # The entries of thousands of agents would take memory for as long as the exporter runs.
         file = replace(file, agents=None)
-        from nomad_exporter.app import run
+        from nomad_exporter.app.exporter import run
 
         return run(config, load, watch)
     except ConfigError as error:
@@ -197,7 +197,7 @@ def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, c
     """
     file = content or read_file(raw)
     config = load_config(raw, host_name, get_node_name, file)
-    from nomad_exporter.listeners import check_telemetry_path
+    from nomad_exporter.app.listeners import check_telemetry_path
 
     try:
         check_telemetry_path(config.server)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.check.reports import Result
+from nomad_exporter.cli.check.reports import Result
 from nomad_exporter.verdicts.report import CheckState
 
 PAUSE_SECONDS = 1.0

@@ -11,8 +11,8 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import clock
-from nomad_exporter.check import collect as collect_module
-from nomad_exporter.check.collect import collect, identify
+from nomad_exporter.cli.check import collect as collect_module
+from nomad_exporter.cli.check.collect import collect, identify
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source

@@ -6,7 +6,7 @@ import resource
 
 import pytest
 
-from nomad_exporter.open_files import FileShares, raise_file_limit, share_files
+from nomad_exporter.app.open_files import FileShares, raise_file_limit, share_files
 
 
 @pytest.mark.parametrize(

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.reports import Result, check
-from nomad_exporter.check.wait import wait
+from nomad_exporter.cli.check.reports import Result, check
+from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock, health
 from tests.support.fleets import AT
-from tests.unit.check.once import DENIED, EXPIRED, ONCE, TIMED_OUT, UNRESOLVED, UNTRUSTED, failed, server
+from tests.unit.cli.check.once import DENIED, EXPIRED, ONCE, TIMED_OUT, UNRESOLVED, UNTRUSTED, failed, server
 
 NO_LEADER = health({Role.SERVER: Check(ok=False, message="No cluster leader")})
 

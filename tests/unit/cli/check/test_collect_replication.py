@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.check.collect import collect, poll_again, poll_leaders
+from nomad_exporter.cli.check.collect import collect, poll_again, poll_leaders
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply

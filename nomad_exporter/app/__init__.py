@@ -1,0 +1,1 @@
+"""The running exporter: the wiring of all parts, and their start, reload and stop."""

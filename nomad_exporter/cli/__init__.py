@@ -1,0 +1,5 @@
+"""The commands: the exporter itself, ``check`` and ``demo``."""
+
+from nomad_exporter.cli.entry import main
+
+__all__ = ["main"]
