@@ -35,7 +35,7 @@ from nomad_exporter.config.watch import (
     FileWatch,
     reject_unsafe_reload,
 )
-from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer, job_name
+from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer, poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.discovery.node_names import node_names
@@ -318,13 +318,13 @@ class Exporter:
         seconds = CLIENT_NEWS_SECONDS if agent.is_client else NEWS_SECONDS
         for discovery in self._discoveries:
             if discovery.cluster == agent.cluster:
-                self._schedule.hasten(job_name(discovery), seconds)
+                self._schedule.hasten(poll_name(discovery), seconds)
 
     def _jobs(self) -> list[ScheduledPoll]:
         interval, timeout = self._applied.settings.discover_interval, self._applied.poll.timeout
         # The first polls are in this order: health of all agents first, so that self finds an open connection.
         polls = chain.from_iterable(zip(*self._agent_jobs.values(), strict=True))
-        return [*(self._discoverer.job(each, interval, timeout) for each in self._discoveries), *polls]
+        return [*(self._discoverer.scheduled_poll(each, interval, timeout) for each in self._discoveries), *polls]
 
     def _jobs_of(self, agent: Agent, config: Config) -> list[ScheduledPoll]:
         return [

@@ -1,4 +1,4 @@
-"""Discovery in a running exporter: a job for each cluster, and its newest result."""
+"""Discovery in a running exporter: a scheduled poll for each cluster, and its newest result."""
 
 from __future__ import annotations
 
@@ -69,11 +69,11 @@ class Discoverer:
                 self._discoveries[cluster] = known if known and known.seeds == own else with_seeds(known, own)
             return tuple(self._discoveries.values())
 
-    def job(self, discovery: Discovery, interval: float, timeout: float) -> ScheduledPoll:
-        """Return the job that refreshes a discovery; ``timeout`` is that of one request."""
+    def scheduled_poll(self, discovery: Discovery, interval: float, timeout: float) -> ScheduledPoll:
+        """Return the poll that runs the rounds of a discovery. ``timeout`` is the timeout of one request."""
         has_leaders = all(region.inventory.has_leader for region in discovery.regions.values())
         return ScheduledPoll(
-            job_name(discovery),
+            poll_name(discovery),
             interval if has_leaders else min(interval, RETRY_SECONDS),
             partial(self._run, discovery.cluster, interval, timeout),
             target=(interval, timeout),
@@ -104,6 +104,9 @@ class Discoverer:
         return PollOutcome.COMPLETED
 
 
-def job_name(discovery: Discovery) -> str:
-    """Return the name of the job that refreshes a discovery. With other seeds it is a new job, which runs at once."""
+def poll_name(discovery: Discovery) -> str:
+    """Return the name of a discovery's scheduled poll.
+
+    The name depends on the seeds. After a change of the seeds, the schedule sees a new poll and runs it at once.
+    """
     return f"discovery of {discovery.cluster} {hash(discovery.seeds)}"
