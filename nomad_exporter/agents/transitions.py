@@ -98,6 +98,29 @@ SILENT_POLLS = 2
 
 
 @dataclass(frozen=True, slots=True)
+class FailedSource:
+    """The payload of ``POLL_FAILED``: the name of the source, and why its poll failed."""
+
+    source: str
+    failure: Failure
+
+
+@dataclass(frozen=True, slots=True)
+class NewLeader:
+    """The payload of ``LEADER_CHANGED``: the RPC addresses of the previous leader and of the new leader."""
+
+    old_address: str
+    new_address: str
+
+
+@dataclass(frozen=True, slots=True)
+class ChangedMember:
+    """The payload of the ``MEMBER_`` events: the name of the server in gossip."""
+
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
 class Change:
     """A change from one snapshot to the next, with the fields of its log line besides ``event`` and ``agent``."""
 
@@ -105,6 +128,8 @@ class Change:
     fields: Mapping[str, str] = field(default_factory=dict)
     transition: TransitionKey | None = None
     """The counter that the change increments; None if the change is only logged."""
+    payload: FailedSource | NewLeader | ChangedMember | None = None
+    """The values that the status page needs to relate this change to others. ``fields`` are only for display."""
 
 
 def apply(
@@ -229,7 +254,7 @@ def _poll_changes(before: Snapshot, after: Snapshot) -> Iterator[Change]:
         file = {"file": failure.file} if failure.file else {}
         fields = {"source": source.name, "reason": reason, "detail": failure.detail, **file}
         fields["remedy"] = failure_remedy(failure)
-        yield Change(Event.POLL_FAILED, fields)
+        yield Change(Event.POLL_FAILED, fields, payload=FailedSource(source.name, failure))
     answer = after[SELF].answer
     if answer and not (before[SELF].answer or new):
         yield Change(Event.AGENT_UP, {"roles": ",".join(sorted(answer.roles)), "version": answer.version})
@@ -284,7 +309,9 @@ def _leader_changes(old: LastLeader, new: LastLeader) -> Iterator[Change]:
     if new.address != old.address:
         if old.address:
             fields = {"from": old.address, "to": new.address}
-            yield Change(Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()))
+            yield Change(
+                Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), NewLeader(old.address, new.address)
+            )
         else:
             yield Change(Event.LEADER_FOUND, {"leader": new.address})
     elif new.lost and not old.lost:
@@ -315,10 +342,11 @@ def _member_changes(old: Gossip, new: Gossip) -> Iterator[Change]:
         statuses = (before[name], after[name])
         if all(statuses) and statuses[0] != statuses[1]:
             fields = {"member": name, "from": statuses[0]}
-            yield Change(Event(f"member_{statuses[1]}"), fields, (Transition.MEMBER_TRANSITIONS, statuses))
+            event = Event(f"member_{statuses[1]}")
+            yield Change(event, fields, (Transition.MEMBER_TRANSITIONS, statuses), ChangedMember(name))
     for name in sorted(after.keys() - before.keys()):
         fields = {"member": name, "status": after[name]}
-        yield Change(Event.MEMBER_APPEARED, fields, (Transition.MEMBERS_APPEARED, ()))
+        yield Change(Event.MEMBER_APPEARED, fields, (Transition.MEMBERS_APPEARED, ()), ChangedMember(name))
     for name in sorted(before.keys() - after.keys()):
         fields = {"member": name, "from": before[name]}
-        yield Change(Event.MEMBER_VANISHED, fields, (Transition.MEMBERS_VANISHED, ()))
+        yield Change(Event.MEMBER_VANISHED, fields, (Transition.MEMBERS_VANISHED, ()), ChangedMember(name))

@@ -15,7 +15,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.agents.transitions import EVENTS, Change, Event, apply
+from nomad_exporter.agents.transitions import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader, apply
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role
@@ -47,7 +47,8 @@ def all_changes(*readings: Reading[Any]) -> list[list[Change]]:
 
 def failed(source: Source[Any], failure: Failure) -> Change:
     fields = {"source": source.name, "reason": failure.reason, "detail": failure.detail}
-    return Change(Event.POLL_FAILED, {**fields, "remedy": failure_remedy(failure)})
+    fields["remedy"] = failure_remedy(failure)
+    return Change(Event.POLL_FAILED, fields, payload=FailedSource(source.name, failure))
 
 
 SELF_ANSWERED = reading(SELF, self_answer(Role.SERVER, version="2.0.5"))
@@ -255,7 +256,9 @@ def test_leader_change_has_both_leaders_despite_a_loss() -> None:
     (change,) = last_changes(*(reading(SELF, answer) for answer in (A, NO_LEADER, B)))
     fields = {"from": "10.0.0.1:4647", "to": "10.0.0.2:4647"}
 
-    assert change == Change(Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()))
+    assert change == Change(
+        Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), NewLeader(fields["from"], fields["to"])
+    )
 
 
 def test_answer_after_failures_is_compared_with_last_answer() -> None:
@@ -477,7 +480,8 @@ def test_member_name_is_logged_but_is_no_label() -> None:
     (change,) = last_changes(reading(MEMBERS, members(s1="alive")), reading(MEMBERS, members(s1="failed")))
     fields = {"member": "s1", "from": "alive"}
 
-    assert change == Change(Event.MEMBER_FAILED, fields, (Transition.MEMBER_TRANSITIONS, ("alive", "failed")))
+    transition = (Transition.MEMBER_TRANSITIONS, ("alive", "failed"))
+    assert change == Change(Event.MEMBER_FAILED, fields, transition, ChangedMember(fields["member"]))
 
 
 def test_members_start_over_after_a_time_as_client() -> None:
