@@ -24,9 +24,9 @@ class Region:
 
     inventory: Inventory = field(default_factory=Inventory)
     roster: Roster = field(default_factory=dict)
-    succeeded: Instant | None = None
+    last_success: Instant | None = None
     """When an inventory was last complete."""
-    admitted: Mapping[DiscoveredAgent, Agent | Refusal] = field(default_factory=dict)
+    admissions: Mapping[DiscoveredAgent, Agent | Refusal] = field(default_factory=dict)
     """The selected agents of the roster, each with its settings, or with the reason why it is not contacted."""
     node_names: NodeNames = OWN_NAMES
     """The names of the nodes in the metrics, once the listed agents were taken into account."""
@@ -48,7 +48,7 @@ class Region:
     @property
     def has_only_refused_servers(self) -> bool:
         """Whether no server may be contacted. A server that the configuration lists is never refused."""
-        return all(isinstance(self.admitted.get(server), Refusal) for server in self.servers)
+        return all(isinstance(self.admissions.get(server), Refusal) for server in self.servers)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,12 +74,12 @@ class Discovery:
     def agents(self) -> Iterator[Agent]:
         """The agents to poll."""
         for region in self.regions.values():
-            yield from (outcome for outcome in region.admitted.values() if isinstance(outcome, Agent))
+            yield from (outcome for outcome in region.admissions.values() if isinstance(outcome, Agent))
 
     @property
     def refused(self) -> list[tuple[DiscoveredAgent, Refusal]]:
         """The agents that are not contacted."""
-        pairs = (pair for region in self.regions.values() for pair in region.admitted.items())
+        pairs = (pair for region in self.regions.values() for pair in region.admissions.items())
         return [(agent, outcome) for agent, outcome in pairs if isinstance(outcome, Refusal)]
 
     @property
@@ -95,7 +95,9 @@ class Discovery:
     @property
     def regions_without_seed(self) -> list[str]:
         """The regions that discovery reaches only through servers found earlier, and would lose at a restart."""
-        working = (name for name, region in self.regions.items() if region.succeeded and not region.inventory.failure)
+        working = (
+            name for name, region in self.regions.items() if region.last_success and not region.inventory.failure
+        )
         return [name for name in working if not self.count_answering_seeds(name)]
 
     def seeds_of(self, region: str) -> list[SeedInfo]:
@@ -151,11 +153,11 @@ def with_admissions(discovery: Discovery, before: Discovery) -> Discovery:
     for name, region in discovery.regions.items():
         if not discovery.seeds_of(name):
             continue
-        known = before.regions[name].admitted if _has_same_rules(discovery, before, name) else {}
+        known = before.regions[name].admissions if _has_same_rules(discovery, before, name) else {}
         selected = (agent for agent in region.roster.values() if agent.is_selected)
         seed = discovery.seeds_of(name)[0]
         admitted = {agent: known.get(agent) or _admit(discovery, seed, agent) for agent in selected}
-        regions[name] = replace(region, admitted=admitted)
+        regions[name] = replace(region, admissions=admitted)
     return replace(discovery, regions=regions)
 
 

@@ -33,7 +33,7 @@ def without_duplicates(discovery: Discovery, listed: Iterable[Agent], polled: It
         clients = _clients_to_poll(discovery, name, own_listed, set(server_nodes.values()), polled_servers)
         admitted = servers | clients
         names = name_nodes(discovery, name, own_listed, server_nodes, admitted)
-        regions[name] = replace(region, admitted=admitted, node_names=names)
+        regions[name] = replace(region, admissions=admitted, node_names=names)
         listed_servers |= _listed_servers(discovery, name, own_listed)
     return replace(discovery, regions=regions, listed_servers=listed_servers)
 
@@ -48,7 +48,7 @@ def _servers_to_poll(discovery: Discovery, region: str, listed: ListedAgents) ->
         name = discovery.agent_name(server.name, region)
         if listed.find(server.registration, name, server.address):
             continue
-        outcome = discovery.regions[region].admitted[server]
+        outcome = discovery.regions[region].admissions[server]
         if listed.has_name(name) and isinstance(outcome, Agent):
             # Another agent is listed under the server's name. The quorum still needs the server.
             _, name_with_id, _ = possible_names(server.name, server.registration.id)
@@ -90,7 +90,7 @@ def _clients_to_poll(
         if server.address and server.registration.name not in polled_servers
     }
     admitted: Admitted = {}
-    for client, outcome in discovery.regions[region].admitted.items():
+    for client, outcome in discovery.regions[region].admissions.items():
         if client.role is Role.SERVER or client.registration.id in node_ids:
             continue
         if listed.find(client.registration, discovery.agent_name(client.name, region), client.address):

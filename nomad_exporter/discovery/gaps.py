@@ -8,7 +8,6 @@ from functools import partial
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.trust import REFUSALS, Refusal
-from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
@@ -17,8 +16,6 @@ NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
     "exporter before you have started the seed or corrected its address."
 )
-
-PLAIN_HTTP_REMEDY = "Enable tls.http on the agents. Until then, everybody on the network path can read the credentials."
 
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
@@ -31,7 +28,7 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
     """Return the verdict ``not_discovered`` if a region of the cluster lacks the agents that the question needs."""
     needs_clients = question is not Question.QUORUM
     for region in discovery.regions.values():
-        if not region.inventory.servers.by_name or (needs_clients and not region.succeeded):
+        if not region.inventory.servers.by_name or (needs_clients and not region.last_success):
             failure = region.inventory.failure
             message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
             return Verdict(question, VerdictReason.NOT_DISCOVERED, message, failure_remedy(failure))
@@ -49,13 +46,13 @@ def _find_refusal(question: Question, discovery: Discovery, names: Collection[st
             return gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
         return None
     for region_name, region in discovery.regions.items():
-        for agent, outcome in region.admitted.items():
+        for agent, outcome in region.admissions.items():
             if isinstance(outcome, Refusal) and (name := discovery.agent_name(agent.name, region_name)) in names:
                 return gap(f"The agent {name} of {discovery.cluster} is refused.", REFUSALS[outcome])
     return None
 
 
-def describe(discovery: Discovery) -> Iterator[str]:
+def describe_gaps(discovery: Discovery) -> Iterator[str]:
     """Yield what people must know about a discovery: that it fails, that seeds fail, and which agents it refuses."""
     if failure := discovery.failure:
         yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
@@ -82,20 +79,3 @@ def _describe_refusals(discovery: Discovery) -> Iterator[str]:
         names = [f"{agent.name} at {agent.address}" if agent.address else agent.name for agent in agents]
         if names:
             yield f"Refused in {discovery.cluster} ({refusal}): {format_list(names)}. {remedy}"
-
-
-def agents_with_exposed_credentials(discovery: Discovery) -> list[str]:
-    """Return the names of the agents that get credentials over plain HTTP although the seed's address hides that.
-
-    The seed is then an https load balancer, or an agent on this machine. For any other seed with plain HTTP, the
-    configuration has already warned.
-    """
-    seeds = [seed.agent.address for seed in discovery.seeds]
-    has_https_seed = any(address.scheme == "https" for address in seeds)
-    has_only_local_seeds = all(address.is_local for address in seeds)
-    return [
-        agent.name
-        for agent in discovery.agents
-        if agent.address.scheme == "http" and agent.credentials != Credentials()
-        if has_https_seed or (has_only_local_seeds and not agent.address.is_local)
-    ]

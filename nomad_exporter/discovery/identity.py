@@ -129,7 +129,7 @@ def known_servers(discovery: Discovery, region: str, context: RoundContext) -> l
     for server in sorted(discovery.regions[region].servers, key=lambda server: not server.is_alive):
         name = discovery.agent_name(server.name, region)
         listed = context.listed_agents.find(server.registration, name, server.address)
-        agent = listed or discovery.regions[region].admitted.get(server)
+        agent = listed or discovery.regions[region].admissions.get(server)
         if isinstance(agent, Agent):
             servers.append((server, agent))
     return servers[:MAX_SERVERS]

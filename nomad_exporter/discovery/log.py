@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.gaps import NO_SEED_REMEDY, PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
+from nomad_exporter.discovery.gaps import NO_SEED_REMEDY
+from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
 from nomad_exporter.discovery.trust import REFUSALS
 from nomad_exporter.nomad.failures import failure_remedy
 
@@ -41,7 +42,7 @@ def _about_failures(old: Discovery, new: Discovery) -> Iterator[_Line]:
     if failure and (old.failure is None or old.failure.reason is not failure.reason):
         fields = {"reason": failure.reason, "detail": failure.detail, "remedy": failure_remedy(failure)}
         yield _Line(logging.WARNING, "discovery failed", fields)
-    if old.failure and not failure and all(region.succeeded for region in new.regions.values()):
+    if old.failure and not failure and all(region.last_success for region in new.regions.values()):
         yield _Line(logging.INFO, "discovery recovered")
 
 

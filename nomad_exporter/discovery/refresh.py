@@ -74,7 +74,7 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
     roster = next_roster(region.roster, inventory, infos[0], presence, now.wall)
     # A seed that leads elsewhere is a failure, but the known servers keep the roster up to date.
     inventory = replace(inventory, failure=seeds.conflicts.get(name, inventory.failure))
-    return Region(inventory, roster, region.succeeded if inventory.failure else now)
+    return Region(inventory, roster, region.last_success if inventory.failure else now)
 
 
 def _servers_besides_seeds(

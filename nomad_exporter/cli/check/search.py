@@ -12,7 +12,8 @@ from nomad_exporter.base.clock import now
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.gaps import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials, describe, find_gap
+from nomad_exporter.discovery.gaps import describe_gaps, find_gap
+from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
@@ -133,7 +134,7 @@ class Search:
     def warnings(self) -> list[str]:
         """What is wrong with discovery although the question could be answered."""
         has_gap = self.find_gap() is not None
-        lines = [line for each in self._distinct if not (each.failure and has_gap) for line in describe(each)]
+        lines = [line for each in self._distinct if not (each.failure and has_gap) for line in describe_gaps(each)]
         exposed = [name for discovery in self._distinct for name in agents_with_exposed_credentials(discovery)]
         if exposed:
             lines.append(

@@ -27,7 +27,7 @@ def _of_regions(name: str, help: str, value: Callable[[Region], Samples], *label
 
 
 def _refusals(region: Region) -> list[Refusal]:
-    return [outcome for outcome in region.admitted.values() if isinstance(outcome, Refusal)]
+    return [outcome for outcome in region.admissions.values() if isinstance(outcome, Refusal)]
 
 
 def _agents(region: Region) -> Samples:
@@ -35,7 +35,7 @@ def _agents(region: Region) -> Samples:
     refused = len(_refusals(region))
     filtered = sum(not found.is_selected for found in region.roster.values())
     retired = sum(node.status == DOWN and (Role.CLIENT, node.id) not in region.roster for node in nodes)
-    numbers = (len(region.admitted) - refused, filtered, refused, retired)
+    numbers = (len(region.admissions) - refused, filtered, refused, retired)
     return [((state,), number) for state, number in zip(DISCOVERED_STATES, numbers, strict=True)]
 
 
@@ -55,7 +55,7 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
     _of_regions(
         "last_success_timestamp_seconds",
         "Time of the last successful discovery; absent before the first.",
-        lambda region: one(region.succeeded.wall if region.succeeded else None),
+        lambda region: one(region.last_success.wall if region.last_success else None),
     ),
     Family(
         "nomad_exporter_discovery_answering_seeds",

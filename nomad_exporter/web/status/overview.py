@@ -11,7 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.gaps import describe, find_gap
+from nomad_exporter.discovery.gaps import describe_gaps, find_gap
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
@@ -167,7 +167,7 @@ def build_overview(
         counts={state: counts[state] for state in AgentState},
         clusters=tuple(sorted(rows, key=lambda row: list(Tone).index(row.tone))),
         groups=tuple(_groups(chosen, build_row, None if has_all else MAX_ROWS)),
-        notes=tuple(note for each in discoveries for note in describe(each)),
+        notes=tuple(note for each in discoveries for note in describe_gaps(each)),
         gap=f"{format_list(missing)}: agents not discovered" if missing else "",
     )
 
