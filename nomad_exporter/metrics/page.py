@@ -16,17 +16,8 @@ from nomad_exporter.metrics.families.nodes import NODES as NODE_FAMILIES
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import CLUSTERS, VERDICTS, AgentAtScrape
-from nomad_exporter.metrics.family import (
-    Family,
-    Format,
-    Header,
-    Lifetime,
-    T,
-    format_header,
-    format_label,
-    format_value,
-    render_family,
-)
+from nomad_exporter.metrics.family import Family, Header, Lifetime, T
+from nomad_exporter.metrics.formats import Format, format_header, format_label, format_value, render_family
 from nomad_exporter.metrics.render import CATALOGUE, Chunks, Rendered, RenderedAnswer
 from nomad_exporter.nomad.sources import NODES, SELF, Source
 from nomad_exporter.verdicts.cluster import ClusterState

@@ -19,17 +19,8 @@ from nomad_exporter.metrics.families.nodes import NodeInRegion, info_labels
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS, Omitted
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import CLUSTERS, VERDICTS
-from nomad_exporter.metrics.family import (
-    Family,
-    Format,
-    Header,
-    T,
-    format_label,
-    format_samples,
-    name_in,
-    render_family,
-    unique_samples,
-)
+from nomad_exporter.metrics.family import Family, Header, T
+from nomad_exporter.metrics.formats import Format, format_label, format_samples, name_in, render_family, unique_samples
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import NODES, SELF, Source

@@ -19,7 +19,8 @@ from prometheus_client.registry import Collector
 
 from nomad_exporter import __version__
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.family import Format, Header, format_header, format_samples
+from nomad_exporter.metrics.family import Header
+from nomad_exporter.metrics.formats import Format, format_header, format_samples
 
 PAGE_SECONDS = 1.0
 """How long scrapes share the formatted metrics."""

@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterator
 from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.family import Format
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.web.site import Site, evaluate_agents, evaluate_clusters, select_agents

@@ -18,7 +18,8 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
-from nomad_exporter.metrics.family import Format, Lifetime
+from nomad_exporter.metrics.family import Lifetime
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import CATALOGUE, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Address, Agent

@@ -16,7 +16,7 @@ from prometheus_client.parser import text_string_to_metric_families as parse_tex
 
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Entry, Store
-from nomad_exporter.metrics.family import Format
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Agent

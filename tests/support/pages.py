@@ -10,7 +10,7 @@ from nomad_exporter.agents.poller import Poller, poll
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.family import Format
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_page
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics

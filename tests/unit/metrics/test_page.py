@@ -11,7 +11,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.family import Format
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import UNKNOWN_LIMIT
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import Failure, FailureReason

@@ -11,7 +11,7 @@ from prometheus_client import parser
 from prometheus_client.openmetrics import parser as openmetrics
 
 from nomad_exporter.agents.store import Store
-from nomad_exporter.metrics.family import Format
+from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.sources import SELF, SOURCES
 from nomad_exporter.server.http import HTTPError, Response

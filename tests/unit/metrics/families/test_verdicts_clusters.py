@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.metrics.families.verdicts import CLUSTERS
-from nomad_exporter.metrics.family import render_family
+from nomad_exporter.metrics.formats import render_family
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead

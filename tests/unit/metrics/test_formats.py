@@ -11,11 +11,9 @@ from prometheus_client import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as read_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as read_text
 
-from nomad_exporter.metrics.family import (
-    Family,
+from nomad_exporter.metrics.family import Family, Header, Sample
+from nomad_exporter.metrics.formats import (
     Format,
-    Header,
-    Sample,
     format_header,
     format_label,
     format_samples,
