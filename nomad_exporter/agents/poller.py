@@ -9,9 +9,9 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
+from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.snapshot import NodeName, Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import Change
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Agent, Secret

@@ -13,8 +13,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from nomad_exporter.agents.budget import Budget
-from nomad_exporter.agents.history import History, Identity
-from nomad_exporter.agents.replication import Contacts, Replication, update_contacts
+from nomad_exporter.agents.contacts import Contacts, update_contacts
+from nomad_exporter.agents.history import History
+from nomad_exporter.agents.identity import Identity
+from nomad_exporter.agents.replication import Replication
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.agent import Agent
@@ -300,7 +302,7 @@ class Snapshot(Struct, frozen=True):
         answer = self[SELF].answer
         # A value from before a failed poll may be old. After a restart, the server may be that of a new cluster, whose
         # entries are counted from 1 again.
-        if answer is None or self[SELF].failure or self.history.refused:
+        if answer is None or self[SELF].failure or self.history.refused_at:
             return None
         is_same_cluster = not set(answer.configuration or ()).isdisjoint(follower.configuration or ())
         return self.replication.committed_before(poll) if is_same_cluster else None

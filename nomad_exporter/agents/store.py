@@ -10,8 +10,9 @@ from typing import Any, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
-from nomad_exporter.agents.transitions import Change, apply
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
 from nomad_exporter.nomad.models import AgentSelf

@@ -2,134 +2,26 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
-from enum import StrEnum
+from dataclasses import replace
 from typing import Any
 
 from msgspec import structs
 
 from nomad_exporter.agents.attribution import attribute
-from nomad_exporter.agents.history import (
-    Gossip,
-    History,
-    Identity,
-    LastLeader,
-    Transition,
-    TransitionKey,
-    proofs,
-    zeros,
-)
+from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, initial_counts
+from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
+from nomad_exporter.agents.restarts import find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import Number
 
-
-class Event(StrEnum):
-    """A kind of change; the value is the field ``event`` of its log line."""
-
-    POLL_FAILED = "poll_failed"
-    POLL_RECOVERED = "poll_recovered"
-    AGENT_UP = "agent_up"
-    AGENT_RECOVERED = "agent_recovered"
-    HEALTHY = "healthy"
-    UNHEALTHY = "unhealthy"
-    RESTARTED = "restarted"
-    VERSION_CHANGED = "version_changed"
-    LEADER_FOUND = "leader_found"
-    LEADER_CHANGED = "leader_changed"
-    LEADER_LOST = "leader_lost"
-    LEADER_BACK = "leader_back"
-    RAFT_STATE = "raft_state"
-    TERM = "term"
-    SEVERAL_AGENTS = "several_agents"
-    ONE_AGENT = "one_agent"
-    MEMBER_ALIVE = "member_alive"
-    MEMBER_LEAVING = "member_leaving"
-    MEMBER_LEFT = "member_left"
-    MEMBER_FAILED = "member_failed"
-    MEMBER_APPEARED = "member_appeared"
-    MEMBER_VANISHED = "member_vanished"
-    TRUNCATED = "truncated"
-
-
-@dataclass(frozen=True, slots=True)
-class LineKind:
-    """What log lines of one kind have in common: the message, and the level as in ``logging``."""
-
-    message: str
-    level: int = logging.INFO
-
-
-EVENTS: Mapping[Event, LineKind] = {
-    Event.POLL_FAILED: LineKind("poll failed", logging.WARNING),
-    Event.POLL_RECOVERED: LineKind("poll recovered"),
-    Event.AGENT_UP: LineKind("agent is up"),
-    Event.AGENT_RECOVERED: LineKind("agent recovered"),
-    Event.HEALTHY: LineKind("agent healthy"),
-    Event.UNHEALTHY: LineKind("agent unhealthy", logging.WARNING),
-    Event.RESTARTED: LineKind("agent restarted"),
-    Event.VERSION_CHANGED: LineKind("version changed"),
-    Event.LEADER_FOUND: LineKind("leader found"),
-    Event.LEADER_CHANGED: LineKind("leader changed"),
-    Event.LEADER_LOST: LineKind("leader lost"),
-    Event.LEADER_BACK: LineKind("leader recovered"),
-    Event.RAFT_STATE: LineKind("raft state changed"),
-    Event.TERM: LineKind("raft term increased"),
-    Event.SEVERAL_AGENTS: LineKind("several agents answer at this address", logging.WARNING),
-    Event.ONE_AGENT: LineKind("one agent answers at this address"),
-    Event.MEMBER_ALIVE: LineKind("member alive"),
-    Event.MEMBER_LEAVING: LineKind("member leaving"),
-    Event.MEMBER_LEFT: LineKind("member left"),
-    Event.MEMBER_FAILED: LineKind("member failed"),
-    Event.MEMBER_APPEARED: LineKind("member appeared"),
-    Event.MEMBER_VANISHED: LineKind("member vanished"),
-    Event.TRUNCATED: LineKind("further changes omitted"),
-}
-"""The kind of the log line of each event."""
-
-
 SILENT_POLLS = 2
 """The number of polls in a row without a response after which another process may respond: a restart takes seconds."""
-
-
-@dataclass(frozen=True, slots=True)
-class FailedSource:
-    """The payload of ``POLL_FAILED``: the name of the source, and why its poll failed."""
-
-    source: str
-    failure: Failure
-
-
-@dataclass(frozen=True, slots=True)
-class NewLeader:
-    """The payload of ``LEADER_CHANGED``: the RPC addresses of the previous leader and of the new leader."""
-
-    old_address: str
-    new_address: str
-
-
-@dataclass(frozen=True, slots=True)
-class ChangedMember:
-    """The payload of the ``MEMBER_`` events: the name of the server in gossip."""
-
-    name: str
-
-
-@dataclass(frozen=True, slots=True)
-class Change:
-    """A change from one snapshot to the next, with the fields of its log line besides ``event`` and ``agent``."""
-
-    event: Event
-    fields: Mapping[str, str] = field(default_factory=dict)
-    transition: TransitionKey | None = None
-    """The counter that the change increments; None if the change is only logged."""
-    payload: FailedSource | NewLeader | ChangedMember | None = None
-    """The values that the status page needs to relate this change to others. ``fields`` are only for display."""
 
 
 def apply(
@@ -144,7 +36,7 @@ def apply(
     if _repeats_health(before, after, reading):  # As nearly all polls of a healthy fleet do.
         return after, ()
     pair, newest = _compared(before, after), after[SELF].last
-    restart_proofs = proofs(*pair, newest.began, before.history.refused) if pair and newest else ()
+    restart_proofs = find_restart_proofs(*pair, newest.began, before.history.refused_at) if pair and newest else ()
     history = _update_history(before, after, reading, restarted=bool(restart_proofs))
     replication = _update_replication(after, reading, committed, restarted=bool(restart_proofs))
     changes = tuple(_changes(before, structs.replace(after, history=history), restart_proofs))
@@ -198,10 +90,10 @@ def _update_history(before: Snapshot, after: Snapshot, reading: Reading[Any], re
     """Return the history with what later readings are compared with; no transition is counted yet."""
     history, outcome = before.history, reading.outcome
     if reading.was_closed or after.consecutive_failures >= SILENT_POLLS:
-        history = replace(history, lost=reading.began)
+        history = replace(history, disconnected_at=reading.began)
     if isinstance(outcome, Failure):
         return history.after_failure(outcome, reading.ended)
-    history = history.with_zeros(zeros(outcome))
+    history = history.with_zeros(initial_counts(outcome))
     if after[reading.source].answer is not outcome:  # The poll began before the newest one, but ended later.
         return history
     if isinstance(outcome, Members):
@@ -314,9 +206,9 @@ def _leader_changes(old: LastLeader, new: LastLeader) -> Iterator[Change]:
             )
         else:
             yield Change(Event.LEADER_FOUND, {"leader": new.address})
-    elif new.lost and not old.lost:
+    elif new.is_lost and not old.is_lost:
         yield Change(Event.LEADER_LOST, {"leader": new.address})
-    elif old.lost and not new.lost:
+    elif old.is_lost and not new.is_lost:
         yield Change(Event.LEADER_BACK, {"leader": new.address}, (Transition.LEADER_LOSSES, ()))
 
 

@@ -8,8 +8,8 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.changes.timeline import UNSEEN, Timeline
@@ -18,7 +18,8 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from nomad_exporter.agents.transitions import EVENTS, Change, Event, LineKind
+from nomad_exporter.agents.events import EVENTS, Change, Event, LineKind
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import name_agents

@@ -16,7 +16,7 @@ from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -19,7 +19,7 @@ from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, Registration, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, ServerKey, is_same_server, server_key
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.verdicts.view import is_unresponsive
+from nomad_exporter.verdicts.server_health import is_unresponsive
 
 
 class Server(NamedTuple):

@@ -18,19 +18,15 @@ from nomad_exporter.nomad.sources import NODES
 from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.live import may_listen_elsewhere
-from nomad_exporter.verdicts.quorum import (
-    NO_CONFIGURATION,
-    Leader,
-    QuorumState,
-    VoterHealth,
-    describe_voters,
-    find_problem,
-    quorum_verdict,
-)
+from nomad_exporter.verdicts.quorum.leader import Leader
+from nomad_exporter.verdicts.quorum.messages import describe_voters
+from nomad_exporter.verdicts.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
+from nomad_exporter.verdicts.quorum.state import QuorumState, VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.server_health import is_healthy, is_lost
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
-from nomad_exporter.verdicts.view import is_healthy, is_lost
+from nomad_exporter.verdicts.verdict import Verdict
 
 UNKNOWN_REGION = "unknown"
 """The region of agents that never reported one, if none is configured, unless their cluster has one known region."""

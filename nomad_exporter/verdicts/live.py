@@ -10,7 +10,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, humanize, in_brackets, poll_reason
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets, poll_reason
 
 
 def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
@@ -20,7 +21,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     else returns for the agent is not. If nothing was proven recently, the agent counts as live. So does a server that
     has never answered at its discovered address, which is only a guess, until gossip says that the server has failed.
     """
-    if problem := polling_problem(Question.LIVE, snapshot, now, thresholds):
+    if problem := find_missing_polls(Question.LIVE, snapshot, now, thresholds):
         return problem
     if not (snapshot.consecutive_failures or snapshot[HEALTH].failure):
         return _RESPONDING
@@ -35,7 +36,7 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     failure = snapshot[HEALTH].failure
     message = f"{_no_response(snapshot)}."
     if failure and failure.counts_against_life:
-        return poll_problem(Question.LIVE, snapshot, failure, message)
+        return failed_poll_verdict(Question.LIVE, snapshot, failure, message)
     # The newest failure is the exporter's own, which neither adds to the evidence nor takes it away.
     return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, message)
 
@@ -56,7 +57,7 @@ def _was_never_reached(snapshot: Snapshot) -> bool:
     return snapshot.agent.is_discovered and snapshot[SELF].answer is None
 
 
-def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+def find_missing_polls(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
     """Return a verdict if the exporter has not polled the agent recently, else None."""
     last = snapshot.last_poll_ended
     if last is None:
@@ -69,7 +70,7 @@ def polling_problem(question: Question, snapshot: Snapshot, now: Instant, thresh
     return None
 
 
-def poll_problem(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
+def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
     """Return the verdict after a failed poll, with the failure's remedy unless the agent merely does not respond."""
     reason = poll_reason(failure) if failure else VerdictReason.POLL_ERROR
     if reason is VerdictReason.POLL_ERROR:

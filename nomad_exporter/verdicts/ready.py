@@ -15,9 +15,10 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.live import poll_problem
+from nomad_exporter.verdicts.live import failed_poll_verdict
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, humanize, in_brackets
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets
 
 HEALTH_MESSAGES = {
     Role.SERVER: (("leader", VerdictReason.NO_LEADER),),
@@ -111,7 +112,9 @@ def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Threshol
     elif failure == OTHER_AGENT and snapshot.other_agent:
         yield from identity_problems(Question.READY, snapshot)
     elif failure:
-        yield poll_problem(Question.READY, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
+        yield failed_poll_verdict(
+            Question.READY, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}."
+        )
     elif state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
         age = humanize(state.age(now))
         yield _not_ready(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled /v1/agent/health for {age}.")
@@ -155,8 +158,8 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
         yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{failed}: it cannot reach a server.")
     elif state.last is None:
         yield _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
-    elif snapshot.history.refused:
-        yield _refused_problem(snapshot, snapshot.history.refused)
+    elif snapshot.history.refused_at:
+        yield _refused_problem(snapshot, snapshot.history.refused_at)
     elif state.age(now) > thresholds.max_age and not (state.answer and _is_fault_of_exporter(snapshot, state.failure)):
         since = f"for {humanize(state.age(now))}" if state.answered else "yet"
         # Otherwise, a fault of the exporter would be no problem.
@@ -164,7 +167,7 @@ def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds
             "; the agent may have restarted since" if state.answered and state.failure and state.failure.is_own else ""
         )
         message = f"No valid response from /v1/agent/self {since}{in_brackets(state.failure)}{restart}."
-        yield poll_problem(Question.READY, snapshot, state.failure, message)
+        yield failed_poll_verdict(Question.READY, snapshot, state.failure, message)
 
 
 def _validates_token(client: Snapshot) -> bool:
@@ -191,7 +194,7 @@ def _refused_problem(snapshot: Snapshot, refused: Instant) -> Verdict:
         message = (
             f"The agent restarted, and no poll of /v1/agent/self has succeeded since{in_brackets(agent_self.failure)}."
         )
-        return poll_problem(Question.READY, snapshot, agent_self.failure, message)
+        return failed_poll_verdict(Question.READY, snapshot, agent_self.failure, message)
     if health and health.since(refused) > 0:
         return _not_ready(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
     message = "The agent refused a connection after its last response from /v1/agent/health."

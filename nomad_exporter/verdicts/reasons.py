@@ -62,7 +62,7 @@ class ReasonRow:
     _: KW_ONLY
     yes: tuple[Question, ...] = ()
     """The questions that it answers with yes."""
-    conclusive: bool = True
+    is_conclusive: bool = True
     """False if too little is known to prove a fault of the agent."""
 
 
@@ -90,7 +90,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "the exporter started, or the agents are refused. Nomad itself may work.",
         "Wait a few seconds. If the reason persists, mend the failure or the refusal that the status page names. Stop "
         "no server meanwhile.",
-        conclusive=False,
+        is_conclusive=False,
     ),
     VerdictReason.EXPORTER_STALLED: ReasonRow(
         _ALL,
@@ -113,7 +113,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "if a gateway responded in its place to --verdict.failure-threshold polls in a row.",
         "Mend the failure of the poll that the message names; the exporter's log has its remedy. Restarting the agent "
         "does not help, unless the failure is gateway and the agent is down.",
-        conclusive=False,
+        is_conclusive=False,
     ),
     VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
@@ -123,7 +123,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "Check what the agent's address refers to. Then set the address of one agent, not of a load balancer, and list "
         "every other agent with an address of its own. The reason ends with a reload that changes the address, or "
         f"after {RECOVERY_ANSWERS} answers to self in a row from one agent.",
-        conclusive=False,
+        is_conclusive=False,
     ),
     VerdictReason.NO_LEADER: ReasonRow(
         (Question.READY, Question.QUORUM),
@@ -182,7 +182,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "No server of the agent's cluster has recently reported its Raft configuration.",
         "Check why polls of self and members fail: the exporter's log has each failure with its remedy. Do not stop "
         "the server meanwhile.",
-        conclusive=False,
+        is_conclusive=False,
     ),
     VerdictReason.CONFLICTING_VIEWS: ReasonRow(
         _QUORUM,
@@ -206,7 +206,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "before you stop the server. For a lasting fix, monitor every server with a token for node:read, or set "
         "--poll.autopilot; or accept gossip as the only evidence with --verdict.trust-gossip, which does not show "
         "whether a server still stores entries.",
-        conclusive=False,
+        is_conclusive=False,
     ),
     VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(
         _QUORUM,

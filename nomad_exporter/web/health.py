@@ -22,16 +22,11 @@ from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.nomad.sources.health import encode
 from nomad_exporter.server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
+from nomad_exporter.verdicts.details import verdict_age
 from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict
+from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import (
-    age,
-    build_cluster_report,
-    build_gap_report,
-    build_report,
-    clusters_with_quorum,
-)
+from nomad_exporter.verdicts.report import build_cluster_report, build_gap_report, build_report, clusters_with_quorum
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.site import (
     Site,
@@ -183,7 +178,7 @@ def _verdict_response(
 ) -> Response:
     """Return the response with a report, and with the age of the oldest of the ``evaluations`` that it rests on."""
     compact = msgspec.json.encode({"verdict": question, **report})
-    ages = [each for evaluation in evaluations if (each := age(evaluation, question, now)) is not None]
+    ages = [each for evaluation in evaluations if (each := verdict_age(evaluation, question, now)) is not None]
     headers = {"Age": str(int(max(0, *ages)))} if ages else {}
     return Response(200 if report["ok"] else 503, msgspec.json.format(compact, indent=2) + b"\n", JSON, headers)
 

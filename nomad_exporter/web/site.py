@@ -20,7 +20,8 @@ from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict
 
 Entries = tuple[Entry[Rendered], ...]
 

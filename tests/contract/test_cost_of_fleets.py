@@ -22,7 +22,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import HEALTHY, health
 from tests.support.fleets import gossip, raft, self_answer

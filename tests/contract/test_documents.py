@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.agents.history import PROOFS
+from nomad_exporter.agents.events import Event
 from nomad_exporter.agents.poller import poll
+from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
@@ -26,7 +26,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.verdicts.output import to_dict
+from nomad_exporter.verdicts.json_output import to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
 from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.verdict import Verdict

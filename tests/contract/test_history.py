@@ -11,9 +11,9 @@ from itertools import cycle
 
 import pytest
 
+from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.poller import Poller, Wire
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import Change
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent

@@ -15,7 +15,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import NODES, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
 from tests.support.clusters import calm_cluster, pass_time

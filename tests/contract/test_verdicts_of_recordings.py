@@ -12,7 +12,7 @@ import pytest
 
 from nomad_exporter.nomad.agent import Credentials, Secret
 from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.pages import AT, replay
 from tests.support.recordings import Situation, situations
 

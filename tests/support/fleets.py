@@ -30,9 +30,10 @@ from nomad_exporter.nomad.models import (
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
+from nomad_exporter.verdicts.quorum.view import View, build_view
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
-from nomad_exporter.verdicts.view import View, build_view
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import HEALTHY, REFUSED, START, agent, health
 
 AT = START

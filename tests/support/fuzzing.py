@@ -25,7 +25,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body
 from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, get, handle, page_of, poll_wanted

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.http import ApiResponse
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.agents import State

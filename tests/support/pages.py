@@ -22,7 +22,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Repl
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.server.http import Request, Respond, Response
 from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.routes import responder
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent

@@ -7,7 +7,7 @@ from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.agents.replication import QUEUE_CAPACITY
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tools.dashboards.board import Annotation, link
 from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeline, timeseries
 from tools.dashboards.queries import AGENT, CLUSTER, JOB, OF_REGION, single, with_job

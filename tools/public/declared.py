@@ -7,9 +7,9 @@ from itertools import chain, product
 
 import click
 
-from nomad_exporter.agents.history import PROOFS
+from nomad_exporter.agents.events import Event
+from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.agents.transitions import Event
 from nomad_exporter.base import logs
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
@@ -30,8 +30,8 @@ from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.evidence import EvidenceSource
-from nomad_exporter.verdicts.quorum import VoterHealth
+from nomad_exporter.verdicts.quorum.count import EvidenceSource
+from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.web.routes import ROUTES

@@ -22,9 +22,9 @@ from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.output import format_lines
 from nomad_exporter.verdicts.report import CheckState
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.text_output import format_lines
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from tests.support.answers import agent

@@ -189,7 +189,7 @@ def _check(
     from nomad_exporter.cli.check.collect import poll_agents
     from nomad_exporter.cli.check.search import Search
     from nomad_exporter.cli.check.wait import wait
-    from nomad_exporter.verdicts.output import format_lines
+    from nomad_exporter.verdicts.text_output import format_lines
 
     seconds = polling_seconds(check_timeout or config.poll.timeout, time.process_time())
     sources = reports.required_sources(question, config.thresholds)

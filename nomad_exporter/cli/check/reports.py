@@ -20,20 +20,16 @@ from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, Source, enabled_sources
 from nomad_exporter.verdicts.cluster import UNKNOWN_REGION, ClusterState, ClusterStatus, cluster_states, cluster_verdict
+from nomad_exporter.verdicts.details import NOMAD_HEALTH
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.live import is_answered_by_another, poll_problem
-from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict, worst_first
-from nomad_exporter.verdicts.quorum import NO_CONFIGURATION
+from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
+from nomad_exporter.verdicts.live import failed_poll_verdict, is_answered_by_another
+from nomad_exporter.verdicts.quorum.server import NO_CONFIGURATION
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.report import (
-    NOMAD_HEALTH,
-    CheckState,
-    Report,
-    build_cluster_report,
-    build_report,
-    clusters_with_quorum,
-)
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict, in_brackets
+from nomad_exporter.verdicts.report import CheckState, Report, build_cluster_report, build_report, clusters_with_quorum
+from nomad_exporter.verdicts.text_output import worst_first
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
 ALWAYS = Instant(float("-inf"), float("-inf"))
 """An instant before any poll."""
@@ -139,7 +135,7 @@ def _health(evaluation: Evaluation) -> Verdict:
 
 def _failed_poll(question: Question, snapshot: Snapshot) -> Verdict:
     failure = snapshot[HEALTH].failure
-    return poll_problem(question, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
+    return failed_poll_verdict(question, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}.")
 
 
 _VERDICTS: Mapping[str, Callable[[Evaluation], Verdict]] = {
@@ -224,7 +220,7 @@ def _depends_on_cut_poll(verdict: Verdict, evidence: Failures) -> bool:
 
 def _name_failures(verdict: Verdict, evidence: Failures) -> Verdict:
     """Return the verdict; if too little is known, its message names what failed of the ``evidence``."""
-    is_explained = VERDICT_REASONS[verdict.reason].conclusive and verdict.reason is not VerdictReason.NO_LEADER
+    is_explained = VERDICT_REASONS[verdict.reason].is_conclusive and verdict.reason is not VerdictReason.NO_LEADER
     if verdict.ok or is_explained:
         return verdict
     failures = evidence.describe(verdict.message)

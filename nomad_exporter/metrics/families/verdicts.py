@@ -15,7 +15,7 @@ from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus
 from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.quorum import QuorumState
+from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.reasons import Question
 
 L = TypeVar("L", bound=str)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from nomad_exporter.agents.transitions import Event
+from nomad_exporter.agents.events import Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, DatedLine, Line

@@ -10,9 +10,9 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
-from nomad_exporter.verdicts.output import format_lines, to_plain_text
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
+from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
 from nomad_exporter.web.status.episodes import ChangeRow
 from nomad_exporter.web.status.overview import Overview, Selection
 

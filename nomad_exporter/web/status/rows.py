@@ -16,7 +16,7 @@ from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
-from nomad_exporter.verdicts.evidence import Loss
+from nomad_exporter.verdicts.quorum.evidence import Loss
 from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone

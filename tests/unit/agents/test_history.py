@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, TransitionKey, zeros
+from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, TransitionKey, initial_counts
 from nomad_exporter.nomad.models import Member, Members, Role
 from nomad_exporter.nomad.sources.members import MEMBERS_LIMIT
 from tests.support.answers import HEALTHY, REFUSED, START, health, self_answer
@@ -41,7 +41,7 @@ ALIVE: TransitionKey = (Transition.MEMBER_TRANSITIONS, ("failed", "alive"))
     ],
 )
 def test_first_answer_starts_counts_at_zero(answer: object, kinds: set[Transition]) -> None:
-    counts = zeros(answer)
+    counts = initial_counts(answer)
 
     assert counts.keys() == kinds
     assert {number for of_kind in counts.values() for number in of_kind.values()} <= {0}
@@ -50,34 +50,34 @@ def test_first_answer_starts_counts_at_zero(answer: object, kinds: set[Transitio
 def test_every_kind_starts_at_zero_with_some_answer() -> None:
     answers: list[Any] = [self_answer(), Members(()), health({Role.SERVER: HEALTHY})]
 
-    assert {kind for answer in answers for kind in zeros(answer)} == {*Transition}
+    assert {kind for answer in answers for kind in initial_counts(answer)} == {*Transition}
 
 
 def test_zeros_cover_every_pair_of_states() -> None:
-    raft = zeros(self_answer())[Transition.RAFT_STATE_TRANSITIONS]
-    members = zeros(Members(()))[Transition.MEMBER_TRANSITIONS]
+    raft = initial_counts(self_answer())[Transition.RAFT_STATE_TRANSITIONS]
+    members = initial_counts(Members(()))[Transition.MEMBER_TRANSITIONS]
 
     assert (len(raft), len(members)) == (6, 12)
     assert [states for states in (*raft, *members) if states[0] == states[1]] == []
 
 
 def test_health_counts_start_for_the_agents_roles() -> None:
-    counts = zeros(health({Role.CLIENT: HEALTHY}))
+    counts = initial_counts(health({Role.CLIENT: HEALTHY}))
 
     assert counts == {Transition.HEALTH_TRANSITIONS: {("client", "healthy"): 0, ("client", "unhealthy"): 0}}
 
 
 def test_zeros_do_not_reset_counts() -> None:
-    history = History().with_zeros(zeros(Members(()))).with_transitions([FAILED], START)
+    history = History().with_zeros(initial_counts(Members(()))).with_transitions([FAILED], START)
 
-    assert history.with_zeros(zeros(Members(()))) is history
-    assert history.with_zeros(zeros(self_answer())).counts[Transition.MEMBER_TRANSITIONS][FAILED[1]] == 1
+    assert history.with_zeros(initial_counts(Members(()))) is history
+    assert history.with_zeros(initial_counts(self_answer())).counts[Transition.MEMBER_TRANSITIONS][FAILED[1]] == 1
 
 
 def test_new_role_starts_at_zero_and_keeps_other_counts() -> None:
     unhealthy: TransitionKey = (Transition.HEALTH_TRANSITIONS, ("server", "unhealthy"))
-    history = History().with_zeros(zeros(health({Role.SERVER: HEALTHY}))).with_transitions([unhealthy], START)
-    history = history.with_zeros(zeros(health({Role.CLIENT: HEALTHY, Role.SERVER: HEALTHY})))
+    history = History().with_zeros(initial_counts(health({Role.SERVER: HEALTHY}))).with_transitions([unhealthy], START)
+    history = history.with_zeros(initial_counts(health({Role.CLIENT: HEALTHY, Role.SERVER: HEALTHY})))
 
     assert history.counts[Transition.HEALTH_TRANSITIONS] == {
         ("server", "healthy"): 0,
@@ -125,14 +125,14 @@ def test_counts_never_decrease(polls: list[list[TransitionKey]]) -> None:
 
 
 @pytest.mark.parametrize("restarted", [True, False])
-@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", lost=True), LastLeader("b")])
+@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", is_lost=True), LastLeader("b")])
 def test_reported_leader_replaces_previous_leader(before: LastLeader, restarted: bool) -> None:
     assert before.after("b", restarted) == LastLeader("b")
 
 
-@pytest.mark.parametrize("before", [LastLeader("a"), LastLeader("a", lost=True)])
+@pytest.mark.parametrize("before", [LastLeader("a"), LastLeader("a", is_lost=True)])
 def test_lost_leader_keeps_its_address(before: LastLeader) -> None:
-    assert before.after("", restarted=False) == LastLeader("a", lost=True)
+    assert before.after("", restarted=False) == LastLeader("a", is_lost=True)
 
 
 def test_no_leader_is_lost_if_none_was_known() -> None:
@@ -144,10 +144,10 @@ def test_restarted_server_has_not_lost_its_leader() -> None:
 
 
 def test_leader_lost_before_restart_stays_lost() -> None:
-    assert LastLeader("a", lost=True).after("", restarted=True) == LastLeader("a", lost=True)
+    assert LastLeader("a", is_lost=True).after("", restarted=True) == LastLeader("a", is_lost=True)
 
 
-@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", lost=True)])
+@pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", is_lost=True)])
 def test_answer_without_leader_field_changes_nothing(before: LastLeader) -> None:
     assert before.after(None, restarted=False) == before
 

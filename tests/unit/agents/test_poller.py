@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.poller import Poller, PollGroup, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import Change, Event
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.events import Event
 from nomad_exporter.agents.history import Transition
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import Event
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
 from tests.support.answers import AGENT, REFUSED, START, self_answer

@@ -13,9 +13,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
+from nomad_exporter.agents.events import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.agents.transitions import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader, apply
+from nomad_exporter.agents.transitions import apply
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role

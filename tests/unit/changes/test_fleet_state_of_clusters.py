@@ -8,8 +8,8 @@ from itertools import pairwise
 
 import pytest
 
+from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.changes.fleet_state import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.agents.transitions import Change, Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.log import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS, ChangeLog

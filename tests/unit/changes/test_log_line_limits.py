@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.transitions import LineKind
+from nomad_exporter.agents.events import LineKind
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.changes.fleet_state import Line
 from nomad_exporter.changes.log import (

@@ -17,7 +17,7 @@ from nomad_exporter.metrics.families.polls import AGENT_INFO
 from nomad_exporter.nomad.agent import Address, Agent, Secret, Tls
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.settings import DEFAULTS
 
 DEFAULT_AGENT = (Address("http", "default-agent", 4646), None)

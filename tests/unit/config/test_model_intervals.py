@@ -10,7 +10,7 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.model import Config, PollConfig, build_config, requests_per_second
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.settings import HTTP, settings
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from nomad_exporter.config.settings import SECTIONS, SETTINGS, Setting, Settings
 from nomad_exporter.nomad.agent import Address, Secret
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 
 SECRETS = [setting for setting in SETTINGS.values() if setting.secret]
 PUBLIC = [setting for setting in SETTINGS.values() if not setting.secret]

@@ -16,9 +16,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.verdicts.evaluate import evaluate, evaluate_agent, server_quorums
+from nomad_exporter.verdicts.evaluate import evaluate, evaluate_agent
+from nomad_exporter.verdicts.quorum.agent import server_quorums
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,

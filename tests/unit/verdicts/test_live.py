@@ -14,7 +14,8 @@ from nomad_exporter.nomad.failures import UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.verdicts.live import live
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import GATEWAY, REFUSED, agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, cut_off, leaderless, reading
 

@@ -16,7 +16,8 @@ from nomad_exporter.nomad.models import AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.verdicts.ready import apply_lag, ready
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds, Verdict
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,

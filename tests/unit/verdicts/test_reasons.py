@@ -45,7 +45,7 @@ def test_few_reasons_answer_yes(question: Question, reasons: set[VerdictReason])
 
 
 def test_few_reasons_are_inconclusive() -> None:
-    inconclusive = {reason for reason, remedy in VERDICT_REASONS.items() if not remedy.conclusive}
+    inconclusive = {reason for reason, remedy in VERDICT_REASONS.items() if not remedy.is_conclusive}
 
     assert inconclusive == {
         VerdictReason.NOT_DISCOVERED,

@@ -10,9 +10,10 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.output import clusters_to_dict, summarize, to_dict
+from nomad_exporter.verdicts.details import source_ages, verdict_details
+from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.report import Report, ages, build_report, check_state, details
+from nomad_exporter.verdicts.report import Report, build_report, check_state
 from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import agent
 from tests.support.fleets import AT, after_poll, client, cluster, dead, evaluate_fleet, leaderless
@@ -36,7 +37,10 @@ def test_report_has_verdict_details_and_ages(name: str, question: Question) -> N
     evaluation, report = EVALUATIONS[name], build_report(EVALUATIONS[name], question, AT)
 
     assert (report.name, report.verdict) == (name, evaluation.verdicts[question])
-    assert (report.details, report.ages) == (details(evaluation, question), ages(evaluation, question, AT))
+    assert (report.details, report.ages) == (
+        verdict_details(evaluation, question),
+        source_ages(evaluation, question, AT),
+    )
 
 
 def test_to_dict_has_remedy_and_rounds_ages_to_milliseconds() -> None:

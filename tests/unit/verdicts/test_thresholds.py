@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.schedule.timetable import MAX_BACKOFF_SECONDS
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 @pytest.mark.parametrize(("interval", "evidence", "health", "stall"), [(5.0, 10.0, 15.0, 45.0), (1.0, 2.0, 3.0, 33.0)])

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, describe, humanize, in_brackets
+from nomad_exporter.verdicts.verdict import Verdict, describe_failure, humanize, in_brackets
 
 
 @pytest.mark.parametrize(("question", "reason"), list(product(Question, VerdictReason)))
@@ -54,7 +54,7 @@ EXPIRED = Failure(FailureReason.TLS, "certificate has expired")
     ],
 )
 def test_describe_names_the_reason_unless_unresponsive(failure: Failure, text: str) -> None:
-    assert describe(failure) == text
+    assert describe_failure(failure) == text
     assert in_brackets(failure) == f" ({text})"
 
 

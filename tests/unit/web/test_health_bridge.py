@@ -12,7 +12,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.server.http import Request, Response
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.health import bridge
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 

@@ -21,7 +21,7 @@ from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.server.http import Message, Request, request_response, text
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web import routes
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, responder
 from nomad_exporter.web.site import ReloadError, Site

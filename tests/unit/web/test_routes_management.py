@@ -11,7 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.server.http import Response, text
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web import routes
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, recorded, site_of, store_of

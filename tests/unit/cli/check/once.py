@@ -8,7 +8,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.verdicts.report import Report
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import AT, Fleet, after_poll, gossip, raft, self_answer
 

@@ -15,7 +15,8 @@ from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
-from nomad_exporter.verdicts.verdict import Thresholds, describe
+from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.verdicts.verdict import describe_failure
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import AT, NO_LEADER, after_poll, autopilot, client, cluster, self_answer
 from tests.unit.cli.check.once import (
@@ -117,7 +118,7 @@ def test_failure_has_one_state_for_every_question(question: str, failure: Failur
     report = report_of(question, failed(1, failure), server(2), server(3))
 
     assert report.state is state
-    assert describe(failure) in report.verdict.message
+    assert describe_failure(failure) in report.verdict.message
 
 
 @pytest.mark.parametrize(("failure", "state"), FAILURES.values(), ids=FAILURES)

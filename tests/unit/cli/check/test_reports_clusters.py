@@ -13,9 +13,9 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import Result, check, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
-from nomad_exporter.verdicts.output import format_lines
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
+from nomad_exporter.verdicts.text_output import format_lines
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
 from tests.unit.cli.check.once import ALL, DENIED, ONCE, TIMED_OUT, UNRESOLVED, failed, server

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.agents.history import History, Transition, TransitionKey, zeros
+from nomad_exporter.agents.history import History, Transition, TransitionKey, initial_counts
 from nomad_exporter.metrics.families.transitions import CHANGES, TRANSITIONS
 from nomad_exporter.nomad.models import Members, Role
 from tests.support.answers import HEALTHY, START, health, self_answer
@@ -15,7 +15,7 @@ LAST_CHANGE = "nomad_agent_last_change_timestamp_seconds"
 
 def after(*changes: TransitionKey, answer: object = None) -> History:
     """Return a history that began with ``answer`` and counted ``changes`` one second apart."""
-    history = History().with_zeros(zeros(answer))
+    history = History().with_zeros(initial_counts(answer))
     for number, change in enumerate(changes):
         history = history.with_transitions([change], START + number)
     return history

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.verdicts.evaluate import evaluate_agent
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import agent as agent_called
 from tests.support.fleets import AT as FLEET_AT
 from tests.support.fleets import Fleet, after_poll, client, cluster, dead, evaluate_fleet, leaderless

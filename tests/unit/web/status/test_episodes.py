@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from nomad_exporter.agents.transitions import EVENTS, LineKind
+from nomad_exporter.agents.events import EVENTS, LineKind
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS, DatedLine, Line
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF

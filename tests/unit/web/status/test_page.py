@@ -11,8 +11,8 @@ import pytest
 from msgspec.structs import replace as replace_reading
 
 from nomad_exporter import __version__
+from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.store import Store
-from nomad_exporter.agents.transitions import LineKind
 from nomad_exporter.changes.fleet_state import DatedLine, FleetState, Line, next_state
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
@@ -20,7 +20,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.status.episodes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of

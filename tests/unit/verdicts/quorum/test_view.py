@@ -11,8 +11,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Check, RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.verdicts.verdict import Thresholds
-from nomad_exporter.verdicts.view import View, authoritative_view, build_view, is_healthy
+from nomad_exporter.verdicts.quorum.group import authoritative_view
+from nomad_exporter.verdicts.quorum.view import View, build_view
+from nomad_exporter.verdicts.server_health import is_healthy
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     AT,

@@ -9,7 +9,7 @@ import pytest
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_states
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import REFUSED, START
 from tests.support.fleets import GOSSIP, THRESHOLDS, WITH_AUTOPILOT, Timeline
 

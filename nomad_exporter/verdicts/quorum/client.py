@@ -14,10 +14,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.verdicts.quorum import quorum_verdict
+from nomad_exporter.verdicts.quorum.server import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.server_health import is_unresponsive
 from nomad_exporter.verdicts.verdict import Verdict
-from nomad_exporter.verdicts.view import is_unresponsive
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,8 +7,8 @@ import pytest
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Members
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.verdicts.evidence import Loss
-from nomad_exporter.verdicts.quorum import Leader
+from nomad_exporter.verdicts.quorum.evidence import Loss
+from nomad_exporter.verdicts.quorum.leader import Leader
 from nomad_exporter.verdicts.reasons import VerdictReason
 from tests.support.fleets import (
     AT,

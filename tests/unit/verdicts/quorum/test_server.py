@@ -14,11 +14,12 @@ from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Member, Members, RaftServer, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.verdicts.evaluate import CORRECT_ROLE
-from nomad_exporter.verdicts.evidence import EvidenceSource
-from nomad_exporter.verdicts.quorum import LIST_EVERY_SERVER, QuorumState
+from nomad_exporter.verdicts.quorum.agent import CORRECT_ROLE
+from nomad_exporter.verdicts.quorum.count import EvidenceSource
+from nomad_exporter.verdicts.quorum.remedies import LIST_EVERY_SERVER
+from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import (
     GOSSIP,

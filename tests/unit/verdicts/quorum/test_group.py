@@ -11,7 +11,9 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.view import View, authoritative_view, group_by_cluster, has_conflict, has_lasting_conflict
+from nomad_exporter.verdicts.quorum.conflicts import has_conflict, has_lasting_conflict
+from nomad_exporter.verdicts.quorum.group import authoritative_view, find_raft_groups
+from nomad_exporter.verdicts.quorum.view import View
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     after_poll,
@@ -59,13 +61,13 @@ def test_views_that_share_a_voter_form_a_cluster(voters: list[tuple[int, ...]], 
     ]
 
     for order in permutations(views):
-        assert names(group_by_cluster(order)) == set(map(frozenset, expected))
+        assert names(find_raft_groups(order)) == set(map(frozenset, expected))
 
 
 def test_views_that_share_a_nonvoter_are_separate() -> None:
     views = [view_of(polled_server(n, self_answer(n, raft(n, nonvoters=[9])), gossip())) for n in (1, 2)]
 
-    assert names(group_by_cluster(views)) == {frozenset({"s1"}), frozenset({"s2"})}
+    assert names(find_raft_groups(views)) == {frozenset({"s1"}), frozenset({"s2"})}
 
 
 # The authoritative view.

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.verdicts.evidence import (
+from nomad_exporter.verdicts.quorum.count import (
     Evidence,
     EvidenceSource,
     VoterCount,
@@ -113,8 +113,8 @@ def test_voter_is_either_healthy_or_unhealthy_or_unknown(voters: list[Evidence],
 def test_margin_is_number_of_healthy_voters_that_can_be_lost(voters: list[Evidence], trust_gossip: bool) -> None:
     count = count_voters(voters, trust_gossip)
 
-    assert is_safe(count.healthy, count.quorum_size, counts=True) is (count.margin >= 1)
-    assert is_safe(count.healthy, count.quorum_size, counts=False) is (count.margin >= 0)
+    assert is_safe(count.healthy, count.quorum_size, is_healthy_voter=True) is (count.margin >= 1)
+    assert is_safe(count.healthy, count.quorum_size, is_healthy_voter=False) is (count.margin >= 0)
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from itertools import permutations
 import pytest
 
 from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_states, cluster_verdict
+from nomad_exporter.verdicts.quorum.group import MAX_CONFIGURATIONS
 from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.view import MAX_CONFIGURATIONS
 from tests.support.fleets import (
     AT,
     THRESHOLDS,

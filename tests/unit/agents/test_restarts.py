@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.history import PROOFS, proofs
+from nomad_exporter.agents.restarts import PROOFS, find_restart_proofs
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import SELF
 from tests.support.answers import START, recorded, self_answer
@@ -24,7 +24,7 @@ def recorded_self(name: str) -> AgentSelf:
 
 
 def proofs_between(before: AgentSelf, after: AgentSelf) -> tuple[str, ...]:
-    return proofs(before, after, START, None)
+    return find_restart_proofs(before, after, START, None)
 
 
 SERVER = self_answer(
@@ -114,13 +114,18 @@ def test_election_proves_no_restart(after: str, before: str) -> None:
 
 @pytest.mark.parametrize(("refused_at", "expected"), [(-1.0, ("refused",)), (0.0, ("refused",)), (0.5, ())])
 def test_poll_after_refused_poll_proves_restart(refused_at: float, expected: tuple[str, ...]) -> None:
-    assert proofs(SERVER, SERVER, START, START + refused_at) == expected
+    assert find_restart_proofs(SERVER, SERVER, START, START + refused_at) == expected
 
 
 def test_all_proofs_of_a_restart_are_returned() -> None:
     restarted = replace(SERVER, version="2.0.6", numbers={"raft.commit_index": 0, "raft.applied_index": 0})
 
-    assert proofs(SERVER, restarted, START, START) == ("version", "commit_index", "applied_index", "refused")
+    assert find_restart_proofs(SERVER, restarted, START, START) == (
+        "version",
+        "commit_index",
+        "applied_index",
+        "refused",
+    )
 
 
 # Recorded agents.

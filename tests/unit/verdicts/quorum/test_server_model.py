@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.verdict import Thresholds
+from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.model.agents import State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.versions import VERSIONS

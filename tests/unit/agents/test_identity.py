@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.history import MAX_IDS, Identity, agent_id
+from nomad_exporter.agents.identity import MAX_IDS, Identity, agent_id
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.models import AgentSelf, Member, Role
 from nomad_exporter.nomad.sources import SELF

@@ -1,0 +1,1 @@
+"""The quorum verdict: whether a cluster survives without a server."""

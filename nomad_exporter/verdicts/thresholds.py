@@ -1,0 +1,61 @@
+"""The thresholds of the verdicts."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cached_property
+
+HEALTH_AGE_INTERVALS = 3
+"""The maximum age of a health answer, in health intervals."""
+
+
+EVIDENCE_INTERVALS = 2
+"""The maximum age of a health answer that proves a voter healthy, in health intervals."""
+
+
+MAX_BACKOFF = 30.0
+"""The maximum backoff of the poller for an agent whose polls time out, in seconds."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Thresholds:
+    """The thresholds of the verdicts, nearly all of them configured. Durations are in seconds."""
+
+    health_interval: float = 5.0
+    max_age: float = 45.0
+    failure_threshold: int = 3
+    """How many failed polls in a row make an agent not live."""
+    heartbeat_grace: float = 10.0
+    """How long past its TTL the heartbeat of a ready client may be."""
+    max_leader_contact: float = 10.0
+    """How long ago a ready server may have heard from its leader."""
+    max_apply_lag: int = 1000
+    """How many committed entries a ready server may have left to apply."""
+    lagging_answers: int = 2
+    """How many answers in a row without the leader's entries prove that a server does not store them."""
+    trust_gossip: bool = False
+    """Whether gossip is accepted as the only evidence about a voter."""
+    autopilot: bool = False
+    """Whether autopilot is polled."""
+    client_health_interval: float | None = None
+    """None if clients have the same ``health_interval`` as servers."""
+
+    @cached_property
+    def max_health_interval(self) -> float:
+        """The longest time between two polls of the health of one agent."""
+        return self.client_health_interval or self.health_interval
+
+    @cached_property
+    def max_health_age(self) -> float:
+        """The maximum age of the newest health answer; an older answer means that polling has stalled."""
+        return HEALTH_AGE_INTERVALS * self.max_health_interval
+
+    @cached_property
+    def max_evidence_age(self) -> float:
+        """The maximum age of a health answer that proves a voter healthy."""
+        return EVIDENCE_INTERVALS * self.health_interval
+
+    @cached_property
+    def stall_timeout(self) -> float:
+        """The time without any poll after which the exporter counts as stalled."""
+        return self.max_health_age + MAX_BACKOFF
