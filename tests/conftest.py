@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.base import logs
+from nomad_exporter.base.repeats import RepeatLimit
 from tests.support import profiles
 from tests.support.schedules import ScheduleRunner
 
@@ -23,6 +25,11 @@ def runner() -> Iterator[ScheduleRunner]:
     runner = ScheduleRunner()
     yield runner
     runner.stop()
+
+
+def pytest_runtest_setup() -> None:
+    """Forget the internal errors of earlier tests, which would suppress the same error in this test."""
+    logs._internal_errors = RepeatLimit()
 
 
 def pytest_configure() -> None:

@@ -83,7 +83,7 @@ def main() -> int:
         url = urlsplit(exporter.url)
         fuzzers = (fuzz_body, fuzz_response, fuzz_request((str(url.hostname), url.port or 0)))
         violation = fuzz(fuzzers, arguments.seconds, arguments.seed, tally)
-        errors = [line for line in exporter.log if "request handler failed" in line or "Traceback" in line]
+        errors = [line for line in exporter.log if 'msg="internal error"' in line or "Traceback" in line]
     print(f"{tally.total()} inputs")
     for name, number in sorted(tally.items()):
         print(f"  {name}: {number}")

@@ -19,8 +19,11 @@ body:
   - type: textarea
     id: log
     attributes:
-      label: One log line
-      description: The line of the exporter's log that shows the problem, or "none". Remove names that you do not want to publish.
+      label: Log lines
+      description: >-
+        The lines of the exporter's log that show the problem, or "none".
+        If a line says "internal error", paste all of it: its stack shows where the bug is, and contains no secret.
+        Remove names that you do not want to publish.
       render: text
     validations:
       required: true

@@ -11,11 +11,14 @@ import os
 import re
 import select
 import threading
-from collections.abc import Iterator, MutableMapping
+import time
+from collections.abc import Hashable, Iterator, MutableMapping
 from datetime import UTC, datetime
 from queue import Full, Queue
 from typing import Any
 
+from nomad_exporter.base import stacks
+from nomad_exporter.base.repeats import RepeatLimit
 from nomad_exporter.base.text import is_printable
 
 FORMATS = ("logfmt", "json")
@@ -30,20 +33,62 @@ FLUSH_SECONDS = 0.3
 _STANDARD_ERROR = 2
 
 _LEVEL_NAMES = {logging.DEBUG: "debug", logging.INFO: "info", logging.WARNING: "warn", logging.ERROR: "error"}
+_LEVEL_NUMBERS = {name: number for number, name in _LEVEL_NAMES.items()}
 _NEEDS_NO_QUOTES = re.compile(r"[^\s\"=\\\x00-\x1f\x7f]+")
+
+_internal_errors = RepeatLimit()
 
 
 class Logger(logging.LoggerAdapter[logging.Logger]):
     """A logger whose keyword arguments are the fields of the line, as in ``log.info("reloaded", agents=3)``."""
 
     def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[Any, MutableMapping[str, Any]]:
-        exc_info = kwargs.pop("exc_info", None)
-        return msg, {"exc_info": exc_info, "extra": {"fields": kwargs}}
+        kwargs.pop("exc_info", None)  # A handler would print the message of the exception.
+        return msg, {"extra": {"fields": kwargs}}
+
+    def internal_error(self, error: BaseException, during: str, **fields: Any) -> None:
+        """Log an exception that only a bug can cause, with its type and its stack but never with its message.
+
+        ``during`` names the work that failed, such as "poll". Exceptions of one origin are logged at a limited rate.
+        The next line for that origin has the number of suppressed repeats.
+        """
+        suppressed = _internal_errors.admit(_origin(error), time.monotonic())
+        if suppressed is None:
+            return
+        if suppressed:
+            fields["suppressed"] = suppressed
+        self.error(
+            "internal error", during=during, **fields, error=type(error).__name__, stack=stacks.format_stack(error)
+        )
+
+
+def _origin(error: BaseException) -> Hashable:
+    """Return what the repeats of an error have in common: the type, and the innermost frame in the exporter's code."""
+    frames = stacks.list_frames(error)
+    # Different bugs can end in the same function of a library.
+    own_frames = [frame for frame in frames if frame.is_in_exporter]
+    innermost = next(iter(own_frames or frames), None)
+    return type(error).__name__, innermost
 
 
 def get_logger(name: str) -> Logger:
     """Return the logger of the module ``name``."""
     return Logger(logging.getLogger(name))
+
+
+_log = get_logger(__name__)
+
+
+def set_up_early() -> None:
+    """Log errors to standard error as logfmt, for the time before ``set_up`` and for commands that never call it.
+
+    From now on, an exception that ends a thread or that a library catches is logged as an internal error.
+    """
+    handler = logging.StreamHandler()
+    handler.setFormatter(_LogfmtFormatter())
+    _use_handler(handler, logging.ERROR)
+    logging.getLogger().addHandler(_LibraryErrors(logging.ERROR))
+    threading.excepthook = _log_end_of_thread
 
 
 def set_up(level: str, log_format: str) -> LineQueue:
@@ -54,13 +99,38 @@ def set_up(level: str, log_format: str) -> LineQueue:
     """
     handler = LineQueue(_STANDARD_ERROR)
     handler.setFormatter(_JsonFormatter() if log_format == "json" else _LogfmtFormatter())
-    logger = logging.getLogger("nomad_exporter")
-    logger.handlers, logger.propagate = [handler], False
-    logger.setLevel({"warn": "WARNING"}.get(level, level.upper()))
+    _use_handler(handler, _LEVEL_NUMBERS[level])
     # Libraries may log what an agent sent. Their errors reach the log as failures, in this package's own lines.
     logging.getLogger().addHandler(logging.NullHandler())
     logging.captureWarnings(capture=True)
     return handler
+
+
+def _use_handler(handler: logging.Handler, level: int) -> None:
+    """Send this package's records of ``level`` and above to ``handler``, and to no other handler."""
+    logger = logging.getLogger("nomad_exporter")
+    logger.handlers = [handler]
+    logger.propagate = False
+    logger.setLevel(level)
+
+
+def _log_end_of_thread(ended: threading.ExceptHookArgs) -> None:
+    if ended.exc_value is not None:
+        name = ended.thread.name if ended.thread else ""
+        _log.internal_error(ended.exc_value, during="thread", thread=name)
+
+
+class _LibraryErrors(logging.Handler):
+    """Turns the exceptions that libraries log into internal errors, and drops the libraries' own text.
+
+    uvicorn, the event loop and apscheduler catch the exceptions of the functions that they call, and only log them.
+    """
+
+    def emit(self, record: logging.LogRecord) -> None:
+        error = record.exc_info[1] if record.exc_info else None
+        # CancelledError is no Exception and no bug: uvicorn logs it for each response that a stop cuts short.
+        if isinstance(error, Exception):
+            _log.internal_error(error, during="callback", library=record.name)
 
 
 class LineQueue(logging.Handler):
@@ -144,8 +214,6 @@ def _fields(record: logging.LogRecord) -> Iterator[tuple[str, str]]:
     yield "msg", record.getMessage()
     for key, value in getattr(record, "fields", {}).items():
         yield key, str(value)
-    if record.exc_info and record.exc_info[1]:
-        yield "error", type(record.exc_info[1]).__name__  # Not the exception's text: it can quote what an agent sent.
 
 
 def _quote(value: str) -> str:

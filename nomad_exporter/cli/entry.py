@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from nomad_exporter import __version__
+from nomad_exporter.base import logs
 from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.cli.options import (
     CONTEXT,
@@ -91,6 +92,7 @@ _MEANT: Mapping[str, str] = {
 def main() -> NoReturn:
     """Run the command and exit: 0 after a clean stop, 2 and one line on standard error if a setting is wrong."""
     _open_standard_streams()
+    logs.set_up_early()
     # Before the first library is imported: some read their variables at the import.
     for name in LIBRARY_VARIABLES:
         os.environ.pop(name, None)

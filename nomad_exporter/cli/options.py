@@ -5,16 +5,15 @@ from __future__ import annotations
 import os
 import re
 import sys
-import traceback
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from difflib import get_close_matches
-from pathlib import Path
 from typing import Any, NoReturn
 
 import click
 from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
+from nomad_exporter.base.stacks import format_stack
 from nomad_exporter.base.text import printable
 from nomad_exporter.cli.arguments import explain_stray
 from nomad_exporter.config import parsers
@@ -299,5 +298,4 @@ def _describe(error: Exception) -> str:
         return _ARGUMENT.sub(lambda found: mask_unless_word(found[0]), error.format_message())
     if isinstance(error, ERRORS):
         return str(error)
-    frame = traceback.extract_tb(error.__traceback__)[-1]
-    return f"internal error, please report it: {type(error).__name__} in {Path(frame.filename).name}:{frame.lineno}"
+    return f"internal error, please report it: {type(error).__name__} in {format_stack(error)}"

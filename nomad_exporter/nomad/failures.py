@@ -251,7 +251,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
     FailureReason.INTERNAL: Remedy(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",
         "Check the message. If the exporter lacks resources, raise its limits (LimitNOFILE= and TasksMax= in a systemd "
-        "unit). Otherwise report the exception in its log at --log.level debug as a bug.",
+        "unit). Otherwise report a bug, and include the line 'internal error' from the exporter's log.",
     ),
 }
 

@@ -42,7 +42,7 @@ class Chore:
                 self._work()
             except Exception as error:  # noqa: BLE001  # It would end the thread for good.
                 if not isinstance(error, self._expected):
-                    _log.error(f"{self._name} failed", error=type(error).__name__)
+                    _log.internal_error(error, during=self._name)
                 request.set_exception(error)
             else:
                 request.set_result(None)

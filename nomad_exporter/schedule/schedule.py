@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import math
 import threading
-import traceback
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from functools import partial
@@ -205,14 +204,7 @@ class Schedule:
         try:
             return scheduled.job.action(lateness)
         except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the polls of the agent.
-            # Not the text of the exception, which can quote an agent.
-            frames = traceback.extract_tb(error.__traceback__)
-            _log.error(
-                "poll job failed",
-                job=scheduled.job.name,
-                error=type(error).__name__,
-                where=f"{frames[-1].name}:{frames[-1].lineno}",
-            )
+            _log.internal_error(error, during="poll", poll=scheduled.job.name)
             return PollOutcome.COMPLETED
 
 

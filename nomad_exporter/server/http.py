@@ -138,5 +138,5 @@ async def _respond_safely(respond: Respond, request: Request) -> Response:
     try:
         return await respond(request)
     except Exception as error:  # noqa: BLE001  # Last resort: no traceback may reach a user.
-        _log.error("request handler failed", path=request.path, error=type(error).__name__)
+        _log.internal_error(error, during="request", path=request.path)
         return text(500, "internal error, see the log of the exporter")

@@ -7,7 +7,9 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from nomad_exporter.base import logs
 from nomad_exporter.server.http import HTTPError, Request
+from nomad_exporter.server.tasks import start_task
 
 CLIENT_LEFT = 499
 """The status for a response that nobody waits for, as other servers count it."""
@@ -16,6 +18,8 @@ ROUNDS = 5
 """In how many rounds the event loop reads the end of a connection, and drops the call that waits for its result."""
 
 T = TypeVar("T")
+
+_log = logs.get_logger(__name__)
 
 
 class ClientLeft(HTTPError):
@@ -54,7 +58,8 @@ class Lane(Generic[T]):
         call = self._next[key] = self._next.get(key) or _Call(function, asyncio.get_running_loop().create_future())
         queue = self._queues.setdefault((request.client, turn), {})
         queue[key] = call
-        self._worker = self._worker or asyncio.create_task(self._work())
+        if self._worker is None:
+            self._worker = start_task(self._work(), "lane")
         call.waiting += 1
         try:
             await asyncio.wait((call.result, request.closed or call.result), return_when=asyncio.FIRST_COMPLETED)
@@ -73,9 +78,11 @@ class Lane(Generic[T]):
         while call := await self._take():
             try:
                 call.result.set_result(await loop.run_in_executor(None, call.function))
-            except Exception as error:  # noqa: BLE001  # Those who wait receive it.
-                call.result.set_exception(error)
-                call.result.exception()  # Nobody may wait any more, which asyncio would report.
+            except Exception as error:  # noqa: BLE001  # The waiting requests raise it again.
+                if call.waiting:
+                    call.result.set_exception(error)
+                else:
+                    _log.internal_error(error, during="request whose client has left")
         self._worker = None
 
     async def _take(self) -> _Call[T] | None:

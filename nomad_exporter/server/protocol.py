@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+import sys
 import typing
 from collections import Counter
 from collections.abc import Callable, Collection
@@ -14,6 +15,7 @@ from typing import TypeVar, cast
 from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
+from nomad_exporter.base import logs, stacks
 from nomad_exporter.server.http import Response, serialize_last, text
 from nomad_exporter.server.tls import is_allowed
 
@@ -22,6 +24,8 @@ MAX_CONNECTIONS = 150
 
 MAX_SHARE = 2 / 3
 """The share of the connections that one client may have; all clients of a Unix socket are one."""
+
+_log = logs.get_logger(__name__)
 
 
 class Connection(typing.Protocol):
@@ -251,6 +255,7 @@ class Protocol(HttpToolsProtocol):
 
     def send_400_response(self, _: str) -> None:
         """Send the response to a refused request, and close the connection once the client had time to read it."""
+        _log_bug_in_callback(sys.exception())
         self._is_refused = True
         is_responding = self.cycle is not None and not self.cycle.response_complete
         if self._refusal is None or is_responding:  # A response must not come before those of earlier requests.
@@ -284,6 +289,19 @@ class Protocol(HttpToolsProtocol):
         if self._write_timer:
             self._write_timer.cancel()
             self._write_timer = None
+
+
+def _log_bug_in_callback(parser_error: BaseException | None) -> None:
+    """Log the exception behind ``parser_error`` if one of our parser callbacks raised it by mistake.
+
+    uvicorn treats every exception of a callback as an invalid request, and its own callbacks raise for invalid URLs.
+    """
+    error = parser_error.__context__ if parser_error else None
+    if error is None or isinstance(error, _RefusedRequest):
+        return
+    frames = stacks.list_frames(error)
+    if frames and frames[0].is_in_exporter:
+        _log.internal_error(error, during="parsing of a request")
 
 
 def limited_protocol(connections: int) -> type[Protocol]:

@@ -18,6 +18,7 @@ import uvloop
 
 from nomad_exporter.server.http import Application
 from nomad_exporter.server.protocol import Protocol
+from nomad_exporter.server.tasks import start_task
 from nomad_exporter.server.tls import CLIENT
 
 GRACE_SECONDS = 1
@@ -54,7 +55,7 @@ class _Server(uvicorn.Server):
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         self.servers = []  # uvicorn would close them.
         self._accepting = [
-            asyncio.create_task(accept(each, self._new_protocol, self.listener.get_context)) for each in sockets or ()
+            start_task(accept(each, self._new_protocol, self.listener.get_context), "accept") for each in sockets or ()
         ]
         self.started = True
 
@@ -151,7 +152,7 @@ async def accept(listening: socket.socket, new_protocol: Callable[[], Protocol],
             context, protocol = get_context(), new_protocol()
             host = str(address[0]) if isinstance(address, tuple) else ""
             protocol.begin(client, host, partial(_is_current, get_context, context))
-            task = loop.create_task(_connect(client, protocol, context))
+            task = start_task(_connect(client, protocol, context), "connection")
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 

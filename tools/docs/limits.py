@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
-from nomad_exporter.base import credential_files, durations, logs
+from nomad_exporter.base import credential_files, durations, logs, repeats
 from nomad_exporter.changes import log as change_log
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
@@ -164,6 +164,11 @@ LIMITS = (
         "open files left to everything but polls",
         str(open_files.RESERVED_FILES),
         "the poll fails: `internal`",
+    ),
+    Limit(
+        "log lines about one internal error",
+        f"1 in {repeats.QUIET_SECONDS:g} s",
+        "the next line has the number of the others",
     ),
     Limit(
         "log lines that wait to be written",

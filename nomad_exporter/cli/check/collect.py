@@ -21,7 +21,7 @@ from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.app.open_files import raise_file_limit
-from nomad_exporter.base import durations
+from nomad_exporter.base import durations, logs
 from nomad_exporter.base.clock import Clock, Instant, now
 from nomad_exporter.cli.check.budget import UNLIMITED, Budget, plan_budget
 from nomad_exporter.nomad.agent import Agent
@@ -31,6 +31,8 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Health
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
+
+_log = logs.get_logger(__name__)
 
 MAX_THREADS = 1000
 
@@ -196,7 +198,8 @@ def _poll(wire: Wire, clock: Clock, timeout: float, source: Source[Any]) -> Read
     began = clock()
     try:
         return _with_path(poll(source, wire, clock, timeout))
-    except Exception as error:  # noqa: BLE001  # A thread would print the traceback.
+    except Exception as error:  # noqa: BLE001  # A bug in one poll must not end the other polls of the thread.
+        _log.internal_error(error, during="poll", source=source.name)
         failure = Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
         return Reading(source, failure, began, 0.0)
 

@@ -260,7 +260,7 @@ def classify(error: BaseException, seconds: float) -> Failure:
             no_route = link.errno in _NO_ROUTE
             detail = "no route to host" if no_route else f"connection failed: {link.strerror or link}"
             return Failure(FailureReason.UNREACHABLE, detail)
-    _log.debug("unclassified exception", exc_info=error)
+    _log.internal_error(error, during="request to an agent")
     return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
 
 

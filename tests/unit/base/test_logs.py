@@ -9,12 +9,15 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from nomad_exporter.base import logs
+from nomad_exporter.base.repeats import QUIET_SECONDS
 from tests.support.waiting import eventually
 
 LOG = logs.get_logger("nomad_exporter.some.module")
@@ -105,17 +108,100 @@ def test_text_of_an_agent_stays_on_one_line(log_format: str, capfd: pytest.Captu
 
 
 @pytest.mark.parametrize("log_format", logs.FORMATS)
-def test_exception_is_logged_by_type_only(log_format: str, capfd: pytest.CaptureFixture[str]) -> None:
+def test_internal_error_has_type_and_stack_but_no_message(log_format: str, capfd: pytest.CaptureFixture[str]) -> None:
     logs.set_up("info", log_format)
 
     try:
         int("hidden-text")
-    except ValueError:
-        LOG.exception("request handler failed")
+    except ValueError as error:
+        LOG.internal_error(error, during="poll")
 
     line = logged(capfd)
     assert "ValueError" in line
+    assert re.search(r"tests/unit/base/test_logs\.py:\d+ test_internal_error_has_type_and_stack", line)
     assert "hidden-text" not in line
+
+
+def test_exception_method_logs_no_message(capfd: pytest.CaptureFixture[str]) -> None:
+    logs.set_up("info", "logfmt")
+
+    LOG.exception("failed", exc_info=ValueError("hidden-text"))
+
+    assert logged(capfd).endswith(" msg=failed")
+
+
+def log_error_of(function: Callable[..., object], *arguments: object) -> None:
+    try:
+        function(*arguments)
+    except Exception as error:  # noqa: BLE001
+        LOG.internal_error(error, during="poll")
+
+
+def test_repeats_of_an_internal_error_are_counted(
+    capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    logs.set_up("error", "json")
+
+    for second in (0.0, 1.0, 2.0, QUIET_SECONDS):
+        monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=partial(float, second)))
+        log_error_of(int, f"text {second}")
+
+    lines = [json.loads(line) for line in written(capfd).splitlines()]
+    assert [line.get("suppressed") for line in lines] == [None, "2"]
+
+
+def test_internal_error_suppresses_no_error_of_another_origin(capfd: pytest.CaptureFixture[str]) -> None:
+    logs.set_up("error", "json")
+
+    log_error_of(lambda: int("text"))
+    log_error_of(lambda: int("text"))
+    log_error_of(int, "text")
+    log_error_of(int, None)
+
+    assert len(written(capfd).splitlines()) == 4
+
+
+UNCAUGHT = """
+import asyncio, logging, threading, uvloop
+from nomad_exporter.base import logs
+
+def bug():
+    raise KeyError("hidden-text")
+
+async def call_soon():
+    asyncio.get_running_loop().call_soon(bug)
+    await asyncio.sleep(0)
+
+logs.set_up_early()
+"""
+
+
+def error_output(*statements: str) -> str:
+    """Return what a process prints on standard error when it runs ``UNCAUGHT`` and then the statements."""
+    script = "\n".join([UNCAUGHT, *statements])
+    return subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("set_up", ["", "logs.set_up('error', 'logfmt')"], ids=["command", "exporter"])
+@pytest.mark.parametrize(
+    ("statement", "fields"),
+    [
+        ("t = threading.Thread(target=bug, name='poll'); t.start(); t.join()", "during=thread thread=poll"),
+        ("uvloop.run(call_soon())", "during=callback library=asyncio"),
+    ],
+    ids=["thread", "event loop"],
+)
+def test_uncaught_exception_is_an_internal_error(set_up: str, statement: str, fields: str) -> None:
+    (line,) = error_output(set_up, statement).splitlines()
+
+    assert f'level=error msg="internal error" {fields} error=KeyError stack="<string>:6 bug < ' in line
+    assert "hidden-text" not in line
+
+
+@pytest.mark.slow
+def test_cancelled_response_is_no_internal_error() -> None:
+    assert error_output("logging.getLogger('uvicorn.error').error('text', exc_info=asyncio.CancelledError())") == ""
 
 
 @pytest.mark.parametrize("name", ["from", "message", "name", "args"])

@@ -33,5 +33,7 @@ def test_internal_error_has_its_location_and_no_message(capsys: pytest.CaptureFi
 
     out, err = capsys.readouterr()
     assert out == ""
-    assert err.startswith("nomad-exporter: internal error, please report it: RuntimeError in test_options_errors.py:")
+    assert err.startswith(
+        "nomad-exporter: internal error, please report it: RuntimeError in tests/unit/cli/test_options_errors.py:"
+    )
     assert "hidden-1" not in err

@@ -65,7 +65,7 @@ def test_reload_follows_a_failed_one() -> None:
 
 
 @pytest.mark.parametrize(
-    ("error", "lines"), [(KeyError("hidden"), [("reload failed", {"error": "KeyError"})]), (ValueError(), [])]
+    ("error", "lines"), [(KeyError("hidden"), [("internal error", "reload", "KeyError")]), (ValueError(), [])]
 )
 def test_only_an_unexpected_exception_is_logged(error, lines):
     reload = Reload(error)
@@ -73,4 +73,4 @@ def test_only_an_unexpected_exception_is_logged(error, lines):
     with recorded_log("nomad_exporter.schedule.chores") as records:
         Chore("reload", reload, ValueError).request().exception(PATIENCE)
 
-    assert [(record.getMessage(), record.fields) for record in records] == lines
+    assert [(record.getMessage(), record.fields["during"], record.fields["error"]) for record in records] == lines

@@ -148,9 +148,11 @@ def test_failed_job_is_logged_without_exception_text(runner: ScheduleRunner, rec
 
     (record,) = records
     fields = record.__dict__["fields"]
-    assert (record.levelname, record.getMessage()) == ("ERROR", "poll job failed")
-    assert (fields["job"], fields["error"]) == ("s1 self", "ZeroDivisionError")
-    assert fields["where"] == f"fail:{fail.__code__.co_firstlineno + 1}"
+    assert (record.levelname, record.getMessage()) == ("ERROR", "internal error")
+    assert (fields["poll"], fields["error"]) == ("s1 self", "ZeroDivisionError")
+    assert fields["stack"].startswith(
+        f"tests/unit/schedule/test_schedule.py:{fail.__code__.co_firstlineno + 1} fail < "
+    )
     assert "what an agent sent" not in str(record.__dict__)
 
 

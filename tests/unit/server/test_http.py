@@ -154,5 +154,7 @@ def test_exception_is_a_500_and_one_log_line(caplog: pytest.LogCaptureFixture) -
     head, body = sent
     assert (head["status"], body["body"]) == (500, b"internal error, see the log of the exporter\n")
     (line,) = caplog.records
-    assert line.getMessage() == "request handler failed"
-    assert vars(line)["fields"] == {"path": "/page", "error": "RuntimeError"}
+    fields = vars(line)["fields"]
+    assert line.getMessage() == "internal error"
+    assert fields.pop("stack").startswith("tests/unit/server/test_http.py:")
+    assert fields == {"during": "request", "path": "/page", "error": "RuntimeError"}

@@ -11,6 +11,7 @@ import pytest
 
 from nomad_exporter.server.http import Request
 from nomad_exporter.server.lanes import ClientLeft, Lane
+from tests.support.schedules import recorded_log
 from tests.support.waiting import PATIENCE
 
 Ask = Callable[..., "asyncio.Task[str]"]
@@ -115,3 +116,26 @@ def test_error_reaches_those_who_wait_and_ends_nothing() -> None:
         assert await later == "b 1"
 
     asyncio.run(run())
+
+
+def test_error_is_logged_if_the_client_has_left_meanwhile() -> None:
+    async def run() -> None:
+        loop = asyncio.get_running_loop()
+        lane = Lane[str]()
+        left = loop.create_future()
+        has_noticed = threading.Event()
+
+        def fail() -> str:
+            loop.call_soon_threadsafe(left.set_result, None)
+            assert has_noticed.wait(PATIENCE)
+            raise KeyError
+
+        with pytest.raises(ClientLeft):
+            await lane.run(Request("GET", "/", closed=left), "a", fail)
+        has_noticed.set()
+        await lane.run(Request("GET", "/"), "b", str)
+
+    with recorded_log("nomad_exporter.server.lanes") as records:
+        asyncio.run(run())
+
+    assert [vars(record)["fields"]["error"] for record in records] == ["KeyError"]

@@ -305,8 +305,10 @@ def test_exception_of_a_page_is_a_500_and_one_log_line(
         assert status_codes(lambda: site_of(BrokenStore(error)), path) == [500]
 
     (line,) = caplog.records
-    assert line.getMessage() == "request handler failed"
-    assert vars(line)["fields"] == {"path": path, "error": type(error).__name__}
+    fields = vars(line)["fields"]
+    assert line.getMessage() == "internal error"
+    assert (fields["path"], fields["error"]) == (path, type(error).__name__)
+    assert str(error) not in str(fields)
 
 
 def test_clock_is_read_for_each_request() -> None:

@@ -18,6 +18,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
+from tests.support.schedules import recorded_log
 from tests.support.waiting import PATIENCE
 
 pytestmark = pytest.mark.slow  # Real threads and timeouts.
@@ -211,9 +212,11 @@ def test_later_poll_has_remaining_time() -> None:
     assert dict(wire.requests)[MEMBERS.path] <= PATIENCE - 1.0
 
 
-def test_exception_becomes_failure() -> None:
-    snapshot = collect_one(BrokenWire({}), HEALTH, SELF)
+def test_exception_becomes_failure_and_is_logged_once() -> None:
+    with recorded_log("nomad_exporter.cli.check.collect") as records:
+        snapshot = collect_one(BrokenWire({}), HEALTH, SELF)
 
+    assert [vars(record)["fields"]["error"] for record in records] == ["RuntimeError"]
     assert snapshot[HEALTH].failure == snapshot[SELF].failure
     assert snapshot[HEALTH].failure == Failure(FailureReason.INTERNAL, "internal error: RuntimeError")
 

@@ -231,7 +231,9 @@ def test_every_error_is_unknown(error_of: Callable[..., str], monkeypatch: pytes
     assert error_of("sleepy").startswith("Invalid value for ")
     assert error_of("--config.file", "/no/such/file") == "--config.file /no/such/file: No such file or directory"
     monkeypatch.setattr("nomad_exporter.cli.check.command.load_config", lambda *_: 1 / 0)
-    assert error_of().startswith("internal error, please report it: ZeroDivisionError in test_command.py:")
+    assert error_of().startswith(
+        "internal error, please report it: ZeroDivisionError in tests/unit/cli/check/test_command.py:"
+    )
 
 
 def test_exit_code_of_an_error_is_that_of_unknown() -> None:
