@@ -19,8 +19,8 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.naming import request_name
+from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, Reply, Source
-from nomad_exporter.nomad.sources.source import Send
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 

@@ -16,10 +16,12 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.sockets import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.decoding import ERRORS, LenientDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import MIB, SELF, Reply
-from nomad_exporter.nomad.sources.source import ERRORS, LenientDecoder, Send
+from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.sources import SELF
 
 SECONDS = 2.0
 """Timeout of ``node_name``, for all its requests together."""

@@ -15,8 +15,8 @@ from msgspec.json import Decoder
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import KIB, Reply
-from nomad_exporter.nomad.sources.source import Send
+from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.sizes import KIB
 
 # With ?stale, the server that responds needs no leader.
 PATH = "/v1/acl/token/self?stale"

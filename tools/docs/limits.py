@@ -13,8 +13,8 @@ from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.client import credentials, exchange, sockets
+from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
-from nomad_exporter.nomad.sources.source import TEXT_LIMIT
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import protocol
 from nomad_exporter.web import routes

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.agent import Address, Agent, Proxy
 from nomad_exporter.nomad.client.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.client.sockets import Network, connect, remaining, resolve
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
-from nomad_exporter.nomad.sources.source import GATEWAY_STATUSES
+from nomad_exporter.nomad.statuses import GATEWAY_STATUSES
 
 LOOKUP_SECONDS = 0.5
 """How long the lookup of a name may delay a poll that has a connection."""

@@ -16,7 +16,7 @@ from http import HTTPStatus
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
 from nomad_exporter.nomad.client.sockets import Waiting, remaining
-from nomad_exporter.nomad.sources.source import KIB, format_size
+from nomad_exporter.nomad.sizes import KIB, format_size
 
 OVERHEAD_BYTES = 64 * KIB
 """How many bytes more than those of the body a response may have: Nomad sends less than 1 kB, and chunks of 2 KiB."""

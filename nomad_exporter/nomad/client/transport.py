@@ -26,7 +26,8 @@ from nomad_exporter.nomad.client.exchange import InvalidResponse, Limits, TooMan
 from nomad_exporter.nomad.client.sockets import ConnectTimeout, Network, connect_timeout
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import MIB, Reply
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import MIB
 
 _HEADERS = {
     "User-Agent": f"nomad-exporter/{__version__}",

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import KIB, MIB, format_size
 from nomad_exporter.nomad.sources.agent_self import SELF
 from nomad_exporter.nomad.sources.autopilot import AUTOPILOT
 from nomad_exporter.nomad.sources.health import HEALTH
 from nomad_exporter.nomad.sources.members import MEMBERS
 from nomad_exporter.nomad.sources.nodes import NODES
-from nomad_exporter.nomad.sources.source import KIB, MIB, A, Answer, Reply, Source, format_size
+from nomad_exporter.nomad.sources.source import A, Answer, Source
 
 __all__ = [
     "AUTOPILOT",

@@ -13,9 +13,12 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad import stats
+from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
 from nomad_exporter.nomad.models import SUFFRAGES, AgentSelf, RaftServer, Role
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import decode_member
-from nomad_exporter.nomad.sources.source import INTEGER, KIB, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder, Reply, Source
+from nomad_exporter.nomad.sources.source import Source
 from nomad_exporter.nomad.stats import Kind, Number, Stat
 
 UNKNOWN_LIMIT = 50

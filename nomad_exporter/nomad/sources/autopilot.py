@@ -5,8 +5,11 @@ from __future__ import annotations
 import msgspec
 from msgspec.json import Decoder
 
+from nomad_exporter.nomad.decoding import BOOLEAN, INTEGER, LenientDecoder
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Role
-from nomad_exporter.nomad.sources.source import BOOLEAN, INTEGER, KIB, LenientDecoder, Reply, Source, TooMany
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import KIB
+from nomad_exporter.nomad.sources.source import Source, TooMany
 
 SERVERS_LIMIT = 100
 """Maximum number of servers; more than any raft configuration has. A longer answer is rejected."""

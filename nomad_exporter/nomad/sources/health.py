@@ -13,7 +13,9 @@ from nomad_exporter.base.clock import Clock
 from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
-from nomad_exporter.nomad.sources.source import KIB, Get, Reply, Source
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import KIB
+from nomad_exporter.nomad.sources.source import Get, Source
 
 PATH = "/v1/agent/health"
 STALE_PATH = f"{PATH}?stale"

@@ -5,8 +5,11 @@ from __future__ import annotations
 import msgspec
 from msgspec.json import Decoder
 
+from nomad_exporter.nomad.decoding import INTEGER, OBJECT, LenientDecoder
 from nomad_exporter.nomad.models import MEMBER_STATUSES, Member, Members, Role
-from nomad_exporter.nomad.sources.source import INTEGER, MIB, OBJECT, LenientDecoder, Reply, Source, TooMany
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.sources.source import Source, TooMany
 
 MEMBERS_LIMIT = 500
 """Maximum number of members; a large federation has about a hundred servers. The others are left out."""

@@ -10,7 +10,8 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.agent import Address, advertised_address
-from nomad_exporter.nomad.sources.source import Reply, Source
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sources.source import Source
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,9 +14,12 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.base.text import printable
+from nomad_exporter.nomad.decoding import TEXT_LIMIT, LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources.source import MIB, TEXT_LIMIT, Get, LenientDecoder, NoLeader, Reply, Source, TooMany
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.sources.source import Get, NoLeader, Source, TooMany
 
 DOWN = "down"
 NODE_STATUSES = ("initializing", "ready", "disconnected", DOWN)

@@ -11,10 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nomad_exporter.nomad import stats
+from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.models import AgentSelf, RaftServer, Role
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT, UNKNOWN_LIMIT
-from nomad_exporter.nomad.sources.source import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.stats import Kind
 from tests.support.answers import recorded, self_body
 from tests.support.recordings import situations

@@ -15,7 +15,7 @@ FIRST_USE = """
 import sys, threading
 sys.setswitchinterval(1e-6)
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.nomad.sources.source import Reply
+from nomad_exporter.nomad.reply import Reply
 
 barrier = threading.Barrier(16)
 

@@ -9,10 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nomad_exporter.base.text import printable
+from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Check, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import MESSAGE_LIMIT, encode
-from nomad_exporter.nomad.sources.source import ERRORS
 from tests.support.answers import HEALTHY, recorded
 from tests.support.recordings import situations
 

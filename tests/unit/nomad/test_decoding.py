@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from nomad_exporter.nomad.sources.source import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
+from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
 
 
 @pytest.fixture

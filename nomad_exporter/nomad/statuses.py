@@ -1,0 +1,78 @@
+"""Classifies an unexpected HTTP status as a failure, and tells Nomad's errors from the errors of a gateway."""
+
+from __future__ import annotations
+
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply
+
+GATEWAY_STATUSES = (502, 503, 504)
+"""Statuses with which a gateway reports that the agent behind it does not respond."""
+
+# Nomad never returns a gateway's status from an endpoint that is polled, but a gateway may change the status of Nomad's
+# response. A gateway's own error page may contain these texts, but does not begin with them.
+NOMAD_ERRORS = (
+    b'{"client":',
+    b'{"server":',
+    b"acl token",
+    b"failed to resolve acl token",
+    b"invalid method",
+    b"no cluster leader",
+    b"no path to region",
+    b"no servers",
+    b"not ready to serve consistent reads",
+    b"permission denied",
+    b"rpc error",
+    b"server error authenticating request",
+    b"your ip is issuing too many concurrent connections",
+)
+"""What Nomad's health checks and plain-text errors begin with, in lower case."""
+
+# The words "ACL token" alone do not blame the token. A client that reaches no server reports "failed to resolve ACL
+# token: rpc error: failed to get conn: …".
+TOKEN_ERRORS = (
+    b"acl token not found",
+    b"acl token expired",
+    b"acl token lookup failed",
+    b"failed to parse signed token",
+    b"failed to verify token",
+    b"invalid signature",
+    b"invalid claims",
+)
+"""What Nomad's errors about the token itself contain, in lower case."""
+
+ANONYMOUS_REMEDY = (
+    "Create an ACL token with the read-only policy in docs/security.md. Save its Secret ID in a file, and set "
+    "--nomad.token-file to that file. You can also set NOMAD_TOKEN, or token_file for one agent in --config.file."
+)
+"""The remedy if a request without a token is denied."""
+
+_SEARCHED_BYTES = 4096
+"""How much of a body is searched for Nomad's errors."""
+
+
+def classify_status(reply: Reply) -> Failure:
+    """Return the failure for a reply with an unexpected status.
+
+    The body is only searched for Nomad's fixed phrases. The failure never quotes the body.
+    """
+    status = reply.status
+    text = reply.body[:_SEARCHED_BYTES].lower()
+    is_about_token = any(error in text for error in TOKEN_ERRORS)
+    has_foreign_body = not (is_about_token or text.startswith(NOMAD_ERRORS))
+    is_denied = status in (401, 403)
+
+    if is_denied and not reply.has_sent_token:
+        detail = f"HTTP {status}: permission denied, and no token is set"
+        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, remedy=ANONYMOUS_REMEDY)
+    if is_denied or (status == 500 and is_about_token):
+        detail = f"HTTP {status}: token rejected, or without permission"
+        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body)
+    if status == 400 and b"http request to an https server" in text:
+        return Failure(FailureReason.TLS, "agent speaks HTTPS, but its address starts with http://")
+    if status == 407:
+        return Failure(FailureReason.PROXY, "HTTP 407: the proxy requires authentication")
+    if 300 <= status < 400:
+        return Failure(FailureReason.REDIRECT, f"HTTP {status}: redirects are not followed")
+    if status in GATEWAY_STATUSES and has_foreign_body:
+        return Failure(FailureReason.GATEWAY, f"HTTP {status}, not from Nomad", status=status)
+    return Failure(FailureReason.STATUS, f"HTTP {status}", status=status, has_foreign_body=has_foreign_body)
