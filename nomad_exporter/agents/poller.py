@@ -42,7 +42,7 @@ class Wire(Protocol):
     @property
     def token(self) -> Secret | None: ...
 
-    def get(self, path: str, seconds: float, body_limit: int) -> Reply | Failure: ...
+    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure: ...
 
 
 def sources_to_poll(snapshot: Snapshot, enabled: Iterable[Source[Any]]) -> tuple[Source[Any], ...]:
@@ -68,9 +68,9 @@ def poll(
     """
     began, closures, sizes = clock(), wire.closures, [0]
 
-    def get(path: str, seconds: float, body_limit: int) -> Reply | Failure:
-        reply = wire.get(path, seconds, body_limit)
-        sizes.append(0 if isinstance(reply, Failure) else len(reply.body))
+    def get(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+        reply = wire.get(path, seconds, body_limit, accepts_gzip=accepts_gzip)
+        sizes.append(0 if isinstance(reply, Failure) else reply.transferred_size)
         return reply
 
     outcome = source.poll(get, clock, seconds, previous)

@@ -63,7 +63,7 @@ class Reading(Struct, Generic[A], frozen=True):
     token: Validity | None = None
     """The validity of the exporter's token, if it ends."""
     size: int = 0
-    """The bytes of the response bodies."""
+    """How many bytes the agent sent for the response bodies, before any decompression."""
     was_closed: bool = False
     """Whether the agent had closed the connection that was to be used again."""
 

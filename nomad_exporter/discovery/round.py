@@ -63,10 +63,10 @@ class RoundContext:
     def ask(self, wire: Wire, source: Source[Any]) -> Any:
         """Return the answer of an agent. Raises Unanswered."""
 
-        def send(path: str, seconds: float, body_limit: int) -> Reply | Failure:
+        def send(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
             if seconds <= 0:
                 return _NO_TIME_LEFT
-            return wire.get(path, min(seconds, self.timeout), body_limit)
+            return wire.get(path, min(seconds, self.timeout), body_limit, accepts_gzip=accepts_gzip)
 
         outcome = source.poll(send, self.clock, self.deadline.since(self.clock()))
         if isinstance(outcome, Failure):

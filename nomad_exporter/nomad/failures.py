@@ -227,7 +227,8 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "Then start the agent or repair the gateway, or set the address of the agent itself.",
     ),
     FailureReason.PROTOCOL: Remedy(
-        "The response is not valid HTTP, or is compressed although the exporter did not accept that.",
+        "The response is not valid HTTP, has a compression that the exporter did not ask for, or has a damaged gzip "
+        "stream. The exporter asks for gzip only for the list of nodes.",
         "Check what listens at the agent's address: Nomad's HTTP API has port 4646 by default. "
         "Then correct the address, or bypass a proxy that alters responses.",
     ),

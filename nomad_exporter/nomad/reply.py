@@ -20,10 +20,22 @@ class Reply:
     _: KW_ONLY
     has_sent_token: bool = field(default=True, compare=False)
     """Whether the request had an ACL token."""
+    compressed_size: int | None = field(default=None, compare=False)
+    """The size of the body before it was decompressed, or None if the agent did not compress it."""
+
+    @property
+    def transferred_size(self) -> int:
+        """How many bytes the agent sent for the body."""
+        if self.compressed_size is None:
+            return len(self.body)
+        return self.compressed_size
 
 
 class Send(Protocol):
     """A function that sends a request to one agent."""
 
-    def __call__(self, path: str, seconds: float, body_limit: int, /) -> Reply | Failure:
-        """Send ``GET path`` with a timeout of ``seconds``, and read a body of at most ``body_limit`` bytes."""
+    def __call__(self, path: str, seconds: float, body_limit: int, /, *, accepts_gzip: bool = False) -> Reply | Failure:
+        """Send ``GET path`` with a timeout of ``seconds``, and read a body of at most ``body_limit`` bytes.
+
+        With ``accepts_gzip``, the agent may compress the body. The reply has the decompressed body.
+        """

@@ -33,7 +33,7 @@ class CountingWire(ModelTransport):
         super().__init__(NomadApi(cluster), name)
         self._counted, self._requests = name, requests
 
-    def get(self, path: str, seconds: float, body_limit: int) -> Reply | Failure:
+    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
         if path.startswith(NODES.path):
             self._requests[self._counted] += 1
         return super().get(path, seconds, body_limit)

@@ -69,7 +69,7 @@ class SimulatedTransport:
     def close(self) -> None:
         self._is_closed = True
 
-    def get(self, path: str, seconds: float, body_limit: int = MIB) -> Reply | Failure:
+    def get(self, path: str, seconds: float, body_limit: int = MIB, *, accepts_gzip: bool = False) -> Reply | Failure:
         deadline = self._loop.now + seconds
         self._loop.sleep(min(LATENCY_SECONDS, seconds))
         if self._is_closed:

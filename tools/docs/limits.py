@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Any
 
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
@@ -14,7 +15,7 @@ from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.client import credentials, exchange, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
-from nomad_exporter.nomad.sources import SOURCES, agent_self, autopilot, format_size, health, members, nodes
+from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import protocol
 from nomad_exporter.web import routes
@@ -34,6 +35,14 @@ _OMITTED = "left out: `nomad_exporter_poll_omitted_values`"
 _TOO_LARGE = "the poll fails: `too_large`"
 _PROTOCOL = "the poll fails: `protocol`"
 
+
+def _body_limit(source: Source[Any]) -> Limit:
+    subject = f"body of a response to `{source.path}`"
+    if source.accepts_gzip:
+        subject += ", before and after decompression"
+    return Limit(subject, format_size(source.body_limit), _TOO_LARGE)
+
+
 LIMITS = (
     Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
     Limit(
@@ -42,10 +51,7 @@ LIMITS = (
         "the file is refused; divide the agents among several exporters",
     ),
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
-    *(
-        Limit(f"body of a response to `{source.path}`", format_size(source.body_limit), _TOO_LARGE)
-        for source in SOURCES
-    ),
+    *(_body_limit(source) for source in SOURCES),
     Limit(
         "headers and framing of a response beyond the size of its body",
         format_size(exchange.OVERHEAD_BYTES),

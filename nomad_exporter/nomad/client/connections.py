@@ -16,7 +16,8 @@ from requests.adapters import HTTPAdapter
 
 from nomad_exporter.base.credential_files import EXHAUSTED
 from nomad_exporter.nomad.agent import Address, Agent, Proxy
-from nomad_exporter.nomad.client.exchange import Dropped, InvalidResponse, Limits, RawResponse, exchange, format_request
+from nomad_exporter.nomad.client.errors import InvalidResponse
+from nomad_exporter.nomad.client.exchange import Dropped, Limits, RawResponse, exchange, format_request
 from nomad_exporter.nomad.client.sockets import Network, connect, remaining, resolve
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
 from nomad_exporter.nomad.statuses import GATEWAY_STATUSES

@@ -1,7 +1,7 @@
 """One HTTP exchange: a request, and its response within a deadline and a limit of bytes.
 
-The timeout of a socket applies to each ``recv``: an agent that sends one byte a second would be read without end. Here
-no read waits past the deadline of the exchange.
+The timeout of a socket applies to each ``recv``, so an agent that sends one byte a second would be read without end.
+This module lets no read wait past the deadline of the whole exchange.
 """
 
 from __future__ import annotations
@@ -15,28 +15,25 @@ from http import HTTPStatus
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
+from nomad_exporter.nomad.client.compression import GzipDecoder
+from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
 from nomad_exporter.nomad.client.sockets import Waiting, remaining
-from nomad_exporter.nomad.sizes import KIB, format_size
+from nomad_exporter.nomad.sizes import KIB
 
 OVERHEAD_BYTES = 64 * KIB
-"""How many bytes more than those of the body a response may have: Nomad sends less than 1 kB, and chunks of 2 KiB."""
+"""By how many bytes the headers and the framing of a response may exceed the size of its body.
+
+Nomad sends less than 1 kB of headers, and a few bytes for each chunk of 2 KiB.
+"""
 
 MAX_HEADERS = 100
-"""Maximum number of different headers of a response; Nomad sends about ten."""
+"""Maximum number of different headers of a response. Nomad sends about ten."""
 
 _PIECE_BYTES = 64 * KIB
 """How many bytes are read at once."""
 
-
-class TooManyBytes(Exception):
-    """A response whose body is larger than ``limit`` bytes."""
-
-    def __init__(self, limit: int) -> None:
-        super().__init__(f"response is larger than {format_size(limit)}")
-
-
-class InvalidResponse(Exception):
-    """A response that is not valid, or that the exporter does not read; the message says why."""
+_LENGTH_HEADERS = frozenset((b"content-length", b"transfer-encoding"))
+"""The headers that say where a body ends. Without them, the body ends with the connection."""
 
 
 class Dropped(ConnectionError):
@@ -45,48 +42,54 @@ class Dropped(ConnectionError):
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The limits of one exchange: its end in monotonic seconds, and the maximum size of the response body in bytes."""
+    """What one exchange may cost."""
 
     deadline: float
+    """When the response must be complete, in monotonic seconds."""
     body_limit: int
+    """The maximum size of the response body, in bytes, both before and after decompression."""
+    accepts_gzip: bool = False
+    """Whether the body may be compressed with gzip. Any other content encoding is always invalid."""
 
 
 @dataclass(frozen=True, slots=True)
 class RawResponse:
-    """A complete response, with names as in requests."""
+    """A complete response. ``status_code`` and ``content`` are named as in the library requests."""
 
     status_code: int
     content: bytes
     is_reusable: bool
     """Whether the connection can be used again."""
     headers: Mapping[bytes, bytes] = field(default_factory=dict, compare=False)
-    """By name in lower case."""
+    """The headers, by name in lower case."""
+    compressed_size: int | None = None
+    """The size of the body before it was decompressed, or None if the body was not compressed."""
 
 
 def format_request(method: str, target: str, headers: Mapping[str, str]) -> bytes:
-    """Return a request without a body. The values are from the configuration, which refuses line breaks."""
-    lines = (f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", "")
-    return "\r\n".join(lines).encode("latin-1")
+    """Return a request without a body. Nothing is escaped, because the configuration rejects line breaks."""
+    header_lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return f"{method} {target} HTTP/1.1\r\n{header_lines}\r\n".encode("latin-1")
 
 
 def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiting = nullcontext) -> RawResponse:
-    """Send ``request`` and return the response, after CONNECT without its body.
+    """Send ``request`` and return the response. The response to CONNECT ends with its headers.
 
-    Raises TimeoutError, TooManyBytes, InvalidResponse, and OSError if the connection breaks: Dropped if that is before
-    the first byte of the response.
+    Raises TimeoutError, TooManyBytes or InvalidResponse. If the connection breaks, raises Dropped before the first byte
+    of the response, and another OSError after that byte.
     """
-    reader = _Reader(limits.body_limit, has_body=not request.startswith(b"CONNECT "))
+    reader = _Reader(limits, has_body=not request.startswith(b"CONNECT "))
     try:
         sock.settimeout(remaining(limits.deadline))
         sock.sendall(request)
         _receive(sock, reader, limits.deadline, waiting)
     except ConnectionError:
-        if reader.received:
+        if reader.received_size:
             raise
         raise Dropped from None
     finally:
         reader.close()
-    return RawResponse(reader.status, bytes(reader.body), reader.is_reusable, reader.headers)
+    return reader.finish()
 
 
 def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Waiting) -> None:
@@ -94,75 +97,111 @@ def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Wai
         sock.settimeout(remaining(deadline))
         with waiting():
             data = sock.recv(_PIECE_BYTES)
-            arrived = time.monotonic()
-        deadline += time.monotonic() - arrived  # The time until this thread goes on is not the agent's.
+            arrived_at = time.monotonic()
+        # To leave ``waiting``, this thread may queue behind other polls. That delay must not count against the agent.
+        deadline += time.monotonic() - arrived_at
         reader.feed(data)
 
 
 class _Reader:
-    """Reads one response. httptools calls the methods ``on_…``."""
+    """Reads one response. The parser of httptools calls the methods ``on_…``."""
 
-    def __init__(self, body_limit: int, *, has_body: bool) -> None:
-        self._body_limit, self._has_body = body_limit, has_body
-        self.headers: dict[bytes, bytes] = {}
-        self._has_length = True
+    def __init__(self, limits: Limits, *, has_body: bool) -> None:
+        self.received_size = 0
+        self.is_complete = False
+        self._limits = limits
+        self._has_body = has_body
         self._parser = HttpResponseParser(self)
-        self.received = self.status = 0
-        self.body = bytearray()
-        self.is_complete = self.is_reusable = False
+        self._status = 0
+        self._headers: dict[bytes, bytes] = {}
+        self._ends_with_connection = False
+        self._is_reusable = False
+        self._gzip: GzipDecoder | None = None
+        self._body_size = 0  # As sent by the agent, before any decompression.
+        self._new_chunks: list[bytes] = []
+        self._content = bytearray()
 
     def close(self) -> None:
-        """Drop the parser, which refers to this reader: otherwise, only the garbage collector would free both."""
+        """Drop the parser. It refers to this reader, so otherwise only the garbage collector would free both."""
         del self._parser
 
     def feed(self, data: bytes) -> None:
-        """Read the next part of the response; no bytes are the end of the connection."""
+        """Read the next part of the response. Empty ``data`` means that the agent has closed the connection."""
         if not data:
-            if self._has_length:
+            if not self._ends_with_connection:
                 raise ConnectionResetError
             self.on_message_complete()
             return
-        self.received += len(data)
+        self.received_size += len(data)
         try:
             self._parser.feed_data(data)
         except (HttpParserError, HttpParserUpgrade):
-            if not self.is_complete:  # Otherwise, the agent has only sent more than the response.
+            # Invalid bytes after a complete response do not spoil that response.
+            if not self.is_complete:
                 raise InvalidResponse("response is not valid HTTP") from None
-        self._check()
+        # The parser wraps the exceptions of its callbacks, so everything that can fail happens here instead.
+        self._check_limits()
+        self._decode_new_chunks()
 
-    def _check(self) -> None:
-        if len(self.body) > self._body_limit:
-            raise TooManyBytes(self._body_limit)
-        if self.received > OVERHEAD_BYTES + 2 * len(self.body):
+    def finish(self) -> RawResponse:
+        """Return the complete response. Raises InvalidResponse if its gzip stream is truncated."""
+        compressed_size = None
+        # A gateway may put Content-Encoding on a response that has no body, such as a redirect.
+        if self._gzip and self._body_size:
+            self._gzip.check_complete()
+            compressed_size = self._body_size
+        return RawResponse(self._status, bytes(self._content), self._is_reusable, self._headers, compressed_size)
+
+    def _check_limits(self) -> None:
+        if self._body_size > self._limits.body_limit:
+            raise TooManyBytes(self._limits.body_limit)
+        framing_size = self.received_size - self._body_size
+        if framing_size > self._body_size + OVERHEAD_BYTES:
             raise InvalidResponse("response has too many bytes beside its body")
-        if len(self.headers) > MAX_HEADERS:
+        if len(self._headers) > MAX_HEADERS:
             raise InvalidResponse("response has too many headers")
-        if self.headers.get(b"content-encoding", b"identity").lower() != b"identity":
+        if self._encoding() != b"identity" and not self._has_accepted_gzip():
             raise InvalidResponse("response has an unsupported Content-Encoding")
 
+    def _encoding(self) -> bytes:
+        return self._headers.get(b"content-encoding", b"identity").lower()
+
+    def _has_accepted_gzip(self) -> bool:
+        return self._limits.accepts_gzip and self._encoding() == b"gzip"
+
+    def _decode_new_chunks(self) -> None:
+        piece = b"".join(self._new_chunks)
+        self._new_chunks.clear()
+        if self._gzip:
+            piece = self._gzip.decompress(piece)
+        self._content += piece
+
     def on_message_begin(self) -> None:
-        # Also after a response 100 (Continue), and for bytes that follow the response.
-        self.is_reusable = False
+        # The parser also calls this after a response 100 (Continue), and for bytes that follow the response.
+        self._is_reusable = False
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        self.headers[name.lower()] = value
+        if not self.is_complete:
+            self._headers[name.lower()] = value
 
     def on_headers_complete(self) -> None:
-        self._has_length = not _LENGTHS.isdisjoint(self.headers)
+        if self.is_complete:
+            return
+        self._ends_with_connection = _LENGTH_HEADERS.isdisjoint(self._headers)
+        if self._has_accepted_gzip():
+            self._gzip = GzipDecoder(self._limits.body_limit)
         if not self._has_body:
             self.on_message_complete()
 
     def on_body(self, data: bytes) -> None:
         if not self.is_complete:
-            self.body += data
+            self._body_size += len(data)
+            self._new_chunks.append(data)
 
     def on_message_complete(self) -> None:
         status = self._parser.get_status_code()
         if status >= HTTPStatus.OK and not self.is_complete:
-            self.status, self.is_complete = status, True
-            self.is_reusable = self._parser.should_keep_alive()
-        self._has_length = True
-
-
-_LENGTHS = frozenset((b"content-length", b"transfer-encoding"))
-"""The headers with the length of a body; without them, the body ends with the connection."""
+            self._status = status
+            self.is_complete = True
+            self._is_reusable = self._parser.should_keep_alive()
+        self._ends_with_connection = False

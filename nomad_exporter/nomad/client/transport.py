@@ -22,7 +22,8 @@ from nomad_exporter.base.credential_files import EXHAUSTED, CredentialError
 from nomad_exporter.nomad.agent import Agent, AgentKey, Secret
 from nomad_exporter.nomad.client.connections import Connections, GatewayError, ProxyError, proxy_headers
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.exchange import InvalidResponse, Limits, TooManyBytes
+from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
+from nomad_exporter.nomad.client.exchange import Limits
 from nomad_exporter.nomad.client.sockets import ConnectTimeout, Network, connect_timeout
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -56,15 +57,16 @@ class Transport:
         address = replace(agent.address, host=agent.address.http_host)
         self._base_url = str(address) if address.scheme != "unix" else "http://127.0.0.1"
 
-    def get(self, path: str, seconds: float, body_limit: int = MIB) -> Reply | Failure:
+    def get(self, path: str, seconds: float, body_limit: int = MIB, *, accepts_gzip: bool = False) -> Reply | Failure:
         """Send ``GET path`` and return the complete reply, or the failure, within ``seconds``.
 
-        A response body of more than ``body_limit`` bytes is a failure.
+        A response body of more than ``body_limit`` bytes is a failure. With ``accepts_gzip``, the agent is asked to
+        compress the body, and the limit applies both before and after decompression.
         """
         deadline, is_refused = time.monotonic() + seconds, False
         outcome: Reply | Failure
         try:
-            outcome = self._get(path, deadline, body_limit)
+            outcome = self._get(path, Limits(deadline, body_limit, accepts_gzip))
         except Exception as error:  # noqa: BLE001  # The contract of this module: it never raises.
             outcome = classify(error, seconds)
             is_refused = is_certificate_refused(error)
@@ -106,20 +108,34 @@ class Transport:
                 self._connections.abort()
                 self._connections.close()
 
-    def _get(self, path: str, deadline: float, body_limit: int) -> Reply:
-        """Send one request, and a second one if the agent rejects a token that was replaced meanwhile."""
-        token = self._current_token(deadline)
-        reply = self._send(path, token, deadline, body_limit)
-        if reply.status in _REJECTIONS and (new_token := self._current_token(deadline, at_once=True)) != token:
-            return self._send(path, new_token, deadline, body_limit)
-        return reply
+    def _get(self, path: str, limits: Limits) -> Reply:
+        """Send one request. If the agent rejects the token and the token file has changed, send a second request."""
+        token = self._current_token(limits.deadline)
+        reply = self._send(path, token, limits)
+        if reply.status not in _REJECTIONS:
+            return reply
+        new_token = self._current_token(limits.deadline, at_once=True)
+        if new_token == token:
+            return reply
+        return self._send(path, new_token, limits)
 
-    def _send(self, path: str, token: str | None, deadline: float, body_limit: int) -> Reply:
+    def _send(self, path: str, token: str | None, limits: Limits) -> Reply:
+        headers = self._prepare_headers(token)
+        if limits.accepts_gzip:
+            headers = {**headers, "Accept-Encoding": "gzip"}
         request = requests.PreparedRequest()
         request.method = "GET"
-        request.url, request.headers = self._base_url + path, self._prepare_headers(token)  # type: ignore[assignment]  # any mapping
-        response = self._current_connections(deadline).send(request, timeout=Limits(deadline, body_limit))
-        return Reply(response.status_code, response.content, response.headers, has_sent_token=bool(token))
+        request.url = self._base_url + path
+        request.headers = headers  # type: ignore[assignment]  # Any mapping will do.
+        response = self._current_connections(limits.deadline).send(request, timeout=limits)
+        return Reply(
+            response.status_code,
+            response.content,
+            response.headers,
+            has_sent_token=bool(token),
+            # A mock of the library responses returns a requests.Response, which lacks this field.
+            compressed_size=getattr(response, "compressed_size", None),
+        )
 
     def _prepare_headers(self, token: str | None) -> dict[str, str]:
         """Return the headers of all requests with ``token``. Raises InvalidURL for an invalid host name."""

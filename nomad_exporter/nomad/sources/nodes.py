@@ -282,6 +282,7 @@ NODES = Source(
     path=PATH,
     decode=decode,
     body_limit=16 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
+    accepts_gzip=True,
     permission="node:read",
     role=Role.SERVER,
     needs_leader=True,

@@ -54,7 +54,9 @@ class Source(Generic[A]):
     statuses: tuple[int, ...] = (200,)
     """The HTTP statuses whose body is decoded. Any other status is a failure."""
     body_limit: int = MIB
-    """The maximum size of a response body, in bytes."""
+    """The maximum size of a response body, in bytes, both before and after decompression."""
+    accepts_gzip: bool = False
+    """Whether the agent is asked to compress its responses. That pays only for long lists."""
     permission: str = ""
     """The ACL capability that the token needs."""
     verdicts: tuple[str, ...] = ()
@@ -87,7 +89,7 @@ class Source(Generic[A]):
         return self._get(send, self.path, seconds)
 
     def _get(self, send: Send, path: str, seconds: float) -> A | Failure:
-        reply = send(path, seconds, self.body_limit)
+        reply = send(path, seconds, self.body_limit, accepts_gzip=self.accepts_gzip)
         if isinstance(reply, Failure):
             return reply
         return self.read(reply)

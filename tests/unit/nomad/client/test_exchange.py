@@ -11,14 +11,13 @@ from contextlib import nullcontext
 
 import pytest
 
+from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
 from nomad_exporter.nomad.client.exchange import (
     MAX_HEADERS,
     OVERHEAD_BYTES,
     Dropped,
-    InvalidResponse,
     Limits,
     RawResponse,
-    TooManyBytes,
     _Reader,
     exchange,
     format_request,

@@ -47,15 +47,20 @@ def test_source_applies_to_agents_with_its_role(roles: tuple[Role, ...], expecte
 
 
 @every_source
-def test_poll_is_sent_with_the_timeout_and_the_body_limit(source: Source[Any]) -> None:
-    sent: list[tuple[str, float, int]] = []
+def test_poll_is_sent_with_the_timeout_and_the_limits(source: Source[Any]) -> None:
+    sent: list[tuple[str, float, int, bool]] = []
 
-    def send(path: str, seconds: float, body_limit: int) -> Failure:
-        sent.append((path.partition("?")[0], seconds, body_limit))
+    def send(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Failure:
+        sent.append((path.partition("?")[0], seconds, body_limit, accepts_gzip))
         return REFUSED
 
     assert source.poll(send, FakeClock(), 4.0) == REFUSED
-    assert sent == [(source.path, 4.0, source.body_limit)]
+    assert sent == [(source.path, 4.0, source.body_limit, source.accepts_gzip)]
+
+
+@pytest.mark.parametrize("source", [HEALTH, SELF, MEMBERS, AUTOPILOT], ids=str)
+def test_source_of_an_agent_does_not_accept_gzip(source: Source[Any]) -> None:
+    assert not source.accepts_gzip
 
 
 @pytest.mark.parametrize(
