@@ -26,15 +26,12 @@ from nomad_exporter.base.text import shorten
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.model import Config, PollConfig
+from nomad_exporter.config.intervals import PollConfig
+from nomad_exporter.config.model import Config
+from nomad_exporter.config.reload import reject_unsafe_reload
 from nomad_exporter.config.settings import SETTINGS
-from nomad_exporter.config.watch import (
-    WATCH_SECONDS,
-    WEB_WATCH_SECONDS,
-    CurrentWebConfig,
-    FileWatch,
-    reject_unsafe_reload,
-)
+from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
+from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
 from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer, poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from nomad_exporter.base import clock
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import ServerConfig
-from nomad_exporter.config.watch import CurrentWebConfig
+from nomad_exporter.config.web_current import CurrentWebConfig
 from nomad_exporter.server.guard import Guard
 from nomad_exporter.server.http import request_response
 from nomad_exporter.server.listen import CannotListen, Listen, address_of, inherited, listen

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.config.parsers import find_meant, mask_unless_word
+from nomad_exporter.config.quoting import mask_unless_word, suggest
 
 _FLAGS_BY_PART = {".yml": "--config.file", ".yaml": "--config.file", "://": "--nomad.address"}
 """The flag that was left out before an argument with this part."""
@@ -16,7 +16,7 @@ def explain_stray(stray: str, line: Sequence[str], commands: Mapping[str, str], 
     ``commands`` has what to type for each word that may be meant. ``is_switch`` has every flag.
     """
     shown = mask_unless_word(stray)
-    if meant := find_meant(stray.lower(), commands):
+    if meant := suggest(stray.lower(), commands):
         return f"No such command '{shown}'. Did you mean {meant}?"
     before = _word_before(stray, line, is_switch)
     # Only the questions of `check` stand before another argument.

@@ -33,8 +33,10 @@ from nomad_exporter.cli.options import (
 )
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import File
-from nomad_exporter.config.load import GetNodeName, RawSettings, check_credentials, load_config, locate, read_file
+from nomad_exporter.config.load import load_config, read_file
 from nomad_exporter.config.model import Config
+from nomad_exporter.config.raw import RawSettings, locate
+from nomad_exporter.config.task import GetNodeName
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.reasons import Question
 
@@ -209,7 +211,8 @@ def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, c
 
 
 def _check_config(config: Config, file: File) -> int:
-    from nomad_exporter.config.watch import load_web_config
+    from nomad_exporter.config.credentials import check_credentials
+    from nomad_exporter.config.web_current import load_web_config
 
     about_tokens = check_credentials(config.agents, file.agents)
     about_tokens += check_credentials([seed.agent for seed in config.seeds], file.seeds)

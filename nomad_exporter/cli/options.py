@@ -18,15 +18,16 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.cli.arguments import explain_stray
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.load import RawSettings
-from nomad_exporter.config.parsers import mask_password, mask_unless_word, parse_setting
+from nomad_exporter.config.parsers import parse_setting
+from nomad_exporter.config.quoting import mask_password, mask_unless_word
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import (
     AGENT,
     DISCOVER,
     FILE_FLAG,
     FILE_VARIABLE,
     FORMER,
-    HOLD_SECRETS,
+    SECRET_METAVARS,
     SECTIONS,
     SETTINGS,
     Setting,
@@ -55,7 +56,7 @@ explains alerts at /runbooks and failures at /reasons."""
 _GENERAL = "General"
 _MAX_OPTION_WIDTH = 40
 
-_PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.secret}
+_PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.is_secret}
 _FORMER_OPTIONS = {field: f"former_{field}" for field in FORMER}
 _PRECEDENCE = (ParameterSource.COMMANDLINE, ParameterSource.ENVIRONMENT, ParameterSource.DEFAULT)
 
@@ -202,7 +203,7 @@ class Value(click.ParamType):  # type: ignore[type-arg]  # generic only in the n
     def __init__(self, parse: Callable[[str], Any], metavar: str) -> None:
         self.parse = parse
         self.name = metavar.lower()
-        self._can_hold_secret = metavar in HOLD_SECRETS
+        self._can_hold_secret = metavar in SECRET_METAVARS
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         if not isinstance(value, str):
@@ -241,26 +242,28 @@ def _origin(param: click.Parameter | None, ctx: click.Context | None) -> str:
 
 
 def _default(setting: Setting) -> Any:
-    if setting.switch:
+    if setting.is_switch:
         return False
-    return [setting.default] if setting.repeat and setting.default else setting.default
+    return [setting.default] if setting.is_repeatable and setting.default else setting.default
 
 
 def _option(field: str, setting: Setting, has_flag: bool) -> click.Option:
     usual = (
-        AgentOption if setting.section in (AGENT, DISCOVER) and not (setting.switch or setting.repeat) else click.Option
+        AgentOption
+        if setting.section in (AGENT, DISCOVER) and not (setting.is_switch or setting.is_repeatable)
+        else click.Option
     )
     kind = usual if has_flag else EnvOnlyOption
     value_type: dict[str, Any] = (
         {"is_flag": True, "type": Switch()}
-        if setting.switch
+        if setting.is_switch
         else {"type": Value(setting.parse, setting.metavar), "metavar": setting.metavar}
     )
     return kind(
         [setting.flag, field],
         default=_default(setting),
         envvar=list(setting.variables),
-        multiple=setting.repeat,
+        multiple=setting.is_repeatable,
         help=help_text(setting),
         hidden=field not in SETTINGS,
         **value_type,

@@ -1,1 +1,5 @@
-"""Configuration: one table of settings, from which flags, environment, file, help and documentation are made."""
+"""The configuration. One table of settings defines the flags, the variables, the keys of the file and the help.
+
+``load`` is the entry point. It combines the command line (``raw``) with the configuration ``file``, and returns the
+``model.Config`` that the exporter runs with.
+"""

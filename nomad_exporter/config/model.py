@@ -2,26 +2,27 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
 from ipaddress import ip_network
 from pathlib import Path
 
-from nomad_exporter.base import durations
 from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.settings import SETTINGS, Settings
+from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests
+from nomad_exporter.config.settings import Settings
 from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
-from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServerConfig:
-    """Where and how the pages are served; the names are those of the settings. A change requires a restart."""
+    """Where and how the exporter serves HTTP. A change requires a restart.
+
+    Each field has the same name as its field in ``Settings``.
+    """
 
     listen: tuple[Listen, ...]
     probe_listen: tuple[Listen, ...]
@@ -31,21 +32,9 @@ class ServerConfig:
     web_config_file: Path | None
     telemetry_path: str
     route_prefix: str
-    """Empty if there is none."""
+    """The prefix of all paths, without a slash at its end. Empty if there is no prefix."""
     max_requests: int
     disable_exporter_metrics: bool
-
-
-@dataclass(frozen=True, slots=True)
-class PollConfig:
-    """Intervals, timeout and maximum age of polls, in seconds."""
-
-    interval: float
-    health_interval: float
-    timeout: float
-    max_age: float
-    client_health_interval: float | None = None
-    """The health interval of agents that are only clients; None if it is that of all others."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,7 +44,10 @@ class Config:
     agents: tuple[Agent, ...]
     seeds: tuple[Seed, ...] = ()
     own_agent: str = ""
-    """The agent beside an exporter that discovers others; questions are about it unless they select otherwise."""
+    """The name of the agent next to an exporter that also discovers other agents, or an empty text.
+
+    A probe or a check that selects no agent is about this agent.
+    """
     settings: Settings
     poll: PollConfig
     thresholds: Thresholds
@@ -64,11 +56,11 @@ class Config:
     log_level: str
     log_format: str
     warnings: tuple[str, ...] = ()
-    """Lines for the log."""
+    """Warnings about the configuration, as lines for the log."""
     file: Path | None = None
-    """The file that was read."""
+    """The configuration file that was read."""
     keys: frozenset[str] = frozenset()
-    """What the file sets."""
+    """The sections that the file sets. A reload compares them, so that an emptied file switches nothing off."""
 
     def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
         """Return the configuration for the whole fleet: the agents' number can lengthen the intervals."""
@@ -77,7 +69,7 @@ class Config:
 
 def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = ()) -> Config:
     """Return the configuration that ``settings`` describe for ``agents``. Raises ConfigError."""
-    poll, about_requests = limit_requests(build_poll_config(settings), agents, settings)
+    poll, limit_warnings = limit_requests(build_poll_config(settings), agents, settings)
     return Config(
         agents=agents,
         settings=settings,
@@ -87,35 +79,50 @@ def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[
         enable_lifecycle=settings.enable_lifecycle,
         log_level=settings.log_level,
         log_format=settings.log_format,
-        warnings=(*warnings, *about_requests),
+        warnings=warnings + limit_warnings,
     )
 
 
 def _build_server_config(settings: Settings) -> ServerConfig:
     if not settings.listen:
         raise ConfigError("listen", "must list at least one address")
-    for field, addresses in (("listen", settings.listen), ("probe_listen", settings.listen + settings.probe_listen)):
-        fixed = (address for address in addresses if address.port or address.path)
-        if repeated := [address for address, number in Counter(fixed).items() if number > 1]:
-            raise ConfigError(field, f"must list each address once (got {repeated[0]} twice)")
-    own = {field.name: getattr(settings, field.name) for field in fields(ServerConfig)}
+    _reject_repeated_address("listen", settings.listen)
+    _reject_repeated_address("probe_listen", settings.listen + settings.probe_listen)
+    values = {field.name: getattr(settings, field.name) for field in fields(ServerConfig)}
     prefix = settings.route_prefix or settings.external_url or ""
-    return ServerConfig(**{**own, "route_prefix": prefix.rstrip("/")})
+    values["route_prefix"] = prefix.rstrip("/")
+    return ServerConfig(**values)
+
+
+def _reject_repeated_address(field: str, addresses: Iterable[Listen]) -> None:
+    # Port 0 may be repeated, because it means any free port.
+    counts = Counter(address for address in addresses if address.port or address.path)
+    for address, count in counts.items():
+        if count > 1:
+            raise ConfigError(field, f"must list each address once (got {address} twice)")
 
 
 def build_agent(settings: Settings, host_name: str) -> Agent:
-    """Return the agent that ``settings`` describe; ``host_name`` is the name of a local agent. Raises ConfigError."""
-    if bool(settings.cert_file) != bool(settings.key_file):
-        present, missing = ("cert_file", "key_file") if settings.cert_file else ("key_file", "cert_file")
-        raise ConfigError(present, "requires {}", missing)
-    address, user_info, _ = settings.address
-    if settings.proxy and address.scheme == "unix":
-        raise ConfigError("proxy", "cannot be used with the Unix socket of {}", "address")
+    """Return the agent that ``settings`` describe. Raises ConfigError.
+
+    A local agent without a name is called ``host_name``.
+    """
+    if settings.cert_file and not settings.key_file:
+        raise ConfigError("cert_file", "requires {}", "key_file")
+    if settings.key_file and not settings.cert_file:
+        raise ConfigError("key_file", "requires {}", "cert_file")
+    address = settings.address.address
+    basic_auth = settings.address.user_info or settings.http_auth
+    proxy = None
+    if settings.proxy:
+        if address.scheme == "unix":
+            raise ConfigError("proxy", "cannot be used with the Unix socket of {}", "address")
+        proxy = Proxy(settings.proxy.address, settings.proxy.user_info)
     return Agent(
         name=settings.agent_name or default_name(address, host_name),
         address=address,
         cluster=settings.cluster or DEFAULT_CLUSTER,
-        credentials=Credentials(settings.token, settings.token_file, user_info or settings.http_auth),
+        credentials=Credentials(settings.token, settings.token_file, basic_auth),
         tls=Tls(
             ca_file=settings.ca_file,
             ca_path=settings.ca_path,
@@ -124,7 +131,7 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
             server_name=settings.server_name,
             skip_verify=settings.skip_verify,
         ),
-        proxy=Proxy(settings.proxy.address, settings.proxy.user_info) if settings.proxy else None,
+        proxy=proxy,
     )
 
 
@@ -135,11 +142,19 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
         raise ConfigError("filter", "cannot be used with {}", "servers_only")
     # Behind a Unix socket, only the agent knows whether its cluster has TLS.
     if not seed.allow and agent.address.scheme != "unix" and needs_allow(seed, agent.address):
-        ip = agent.address.ip
-        example = ip_network((ip, 24 if ip.version == 4 else 64), strict=False) if ip else "10.0.0.0/24"
         problem = "has no verified TLS, so anybody who registers an agent would receive the token or password"
-        raise ConfigError("address", f"{problem}; set {{}} to the network of your agents, such as {example}", "allow")
+        remedy = f"set {{}} to the network of your agents, such as {_example_network(agent.address)}"
+        raise ConfigError("address", f"{problem}; {remedy}", "allow")
     return seed
+
+
+def _example_network(address: Address) -> str:
+    """Return a plausible network around ``address``, to show in an error."""
+    ip = address.ip
+    if ip is None:
+        return "10.0.0.0/24"
+    prefix_length = 24 if ip.version == 4 else 64
+    return str(ip_network((ip, prefix_length), strict=False))
 
 
 def default_name(address: Address, host_name: str) -> str:
@@ -160,90 +175,3 @@ def _build_thresholds(settings: Settings, poll: PollConfig) -> Thresholds:
         trust_gossip=settings.trust_gossip,
         autopilot=settings.autopilot,
     )
-
-
-# Intervals, and what follows from them: timeout, maximum age and number of requests.
-
-
-DEFAULT_TIMEOUT = 4.0
-MAX_TIMEOUT_SHARE = 0.8
-MAX_AGE_INTERVALS = 3
-
-
-def build_poll_config(settings: Settings) -> PollConfig:
-    """Return the intervals that ``settings`` describe, with what follows from them. Raises ConfigError."""
-    client = settings.client_health_interval
-    if client is not None and client < settings.health_interval:
-        raise ConfigError(
-            "client_health_interval",
-            f"{durations.text(client)} is shorter than {{}} ({durations.text(settings.health_interval)})",
-            "health_interval",
-        )
-    return PollConfig(settings.interval, settings.health_interval, _timeout(settings), _max_age(settings), client)
-
-
-def _timeout(settings: Settings) -> float:
-    """Return the timeout of a poll, which leaves a part of the shortest interval. Raises ConfigError."""
-    shortest = min(settings.interval, settings.health_interval)
-    maximum = shortest * MAX_TIMEOUT_SHARE
-    if settings.timeout is None:
-        return min(DEFAULT_TIMEOUT, maximum)
-    if settings.timeout > maximum + 1e-9:
-        raise ConfigError(
-            "timeout",
-            f"{durations.text(settings.timeout)} exceeds {MAX_TIMEOUT_SHARE * 100:g} % of {{}} "
-            f"({durations.text(shortest)}); maximum is {durations.text(maximum)}",
-            _interval_field(settings, shortest),
-        )
-    return settings.timeout
-
-
-def _max_age(settings: Settings) -> float:
-    """Return the maximum age of exported values: at least the longest interval. Raises ConfigError."""
-    longest = max(settings.interval, settings.health_interval, settings.client_health_interval or 0.0)
-    if settings.max_age is None:
-        return longest * MAX_AGE_INTERVALS
-    if settings.max_age < longest:
-        raise ConfigError(
-            "max_age",
-            f"{durations.text(settings.max_age)} is shorter than {{}} ({durations.text(longest)})",
-            _interval_field(settings, longest),
-        )
-    return settings.max_age
-
-
-def _interval_field(settings: Settings, seconds: float) -> str:
-    """Return the field of the interval that is ``seconds`` long."""
-    return next(f for f in ("interval", "health_interval", "client_health_interval") if getattr(settings, f) == seconds)
-
-
-def limit_requests(poll: PollConfig, agents: Iterable[Agent], settings: Settings) -> tuple[PollConfig, tuple[str, ...]]:
-    """Return ``poll`` with intervals that are long enough for the maximum of requests, and a warning if they differ."""
-    # Rounded up to tenths.
-    factor = (
-        math.ceil(
-            round(
-                10
-                * requests_per_second(agents, poll, autopilot=settings.autopilot)
-                / (settings.max_requests_per_second or math.inf),
-                3,
-            )
-        )
-        / 10
-    )
-    if factor <= 1:
-        return poll, ()
-    limit = f"{SETTINGS['max_requests_per_second'].name} is {settings.max_requests_per_second}"
-    client = poll.client_health_interval and poll.client_health_interval * factor
-    return PollConfig(
-        poll.interval * factor, poll.health_interval * factor, poll.timeout, poll.max_age * factor, client
-    ), (f"all poll intervals are {factor:g} times as long, as {limit}",)
-
-
-def requests_per_second(agents: Iterable[Agent], poll: PollConfig, *, autopilot: bool) -> float:
-    """Return the requests to all agents at most; an agent without a configured role may be a server."""
-    client = 1 / poll.interval + 1 / (poll.client_health_interval or poll.health_interval)
-    # A healthy server receives two requests for its health, is polled for its members, and may be polled for ``self``
-    # once more after its leader. One server of each region is also polled for its nodes, which hardly counts.
-    server = (3 + autopilot) / poll.interval + 2 / poll.health_interval
-    return sum(client if agent.roles == {Role.CLIENT} else server for agent in agents)

@@ -1,4 +1,4 @@
-"""Parsers of the texts of settings. Every parser raises ValueError with what the value must be."""
+"""Parsers for the values of settings. Each parser takes a text, and raises ValueError with what the value must be."""
 
 from __future__ import annotations
 
@@ -6,22 +6,22 @@ import ipaddress
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from difflib import get_close_matches
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 from urllib.parse import SplitResult, unquote, urlsplit
 
 from nomad_exporter.base import durations
 from nomad_exporter.base.text import is_printable
+from nomad_exporter.config.quoting import mask_password
 from nomad_exporter.nomad.agent import Address, Scheme, Secret
 from nomad_exporter.server.listen import Listen
 
 T = TypeVar("T")
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
-_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:4646 or unix:///path/to/api.sock"
+_MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:4646 or unix:///path/to/api.sock"
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
-"""``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
+"""Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 _HOST_AND_PORT = re.compile(r"(\[[^\[\]]*\]|[^\[\]:]*)(:.*)?")
@@ -30,30 +30,18 @@ _HOST_AND_PORT = re.compile(r"(\[[^\[\]]*\]|[^\[\]:]*)(:.*)?")
 def parse_setting(parse: Callable[[str], T], text: str, can_hold_secret: bool = False) -> T:
     """Return what ``parse`` returns for ``text``, which is a value in a flag, a variable or a file.
 
-    Raises ValueError, which quotes only a text that cannot hold a secret.
+    Raises ValueError. The message quotes the text, unless the text can hold a secret.
     """
     try:
-        refuse_placeholder(text)
+        reject_placeholder(text)
         return parse(text)
     except ValueError as error:
-        raise ValueError(str(error) if can_hold_secret else f"{error} (got {mask_password(text)!r})") from None
+        if can_hold_secret:
+            raise ValueError(str(error)) from None
+        raise ValueError(f"{error} (got {mask_password(text)!r})") from None
 
 
-def find_meant(word: str, known: Mapping[str, str]) -> str:
-    """Return the value of the key that is most similar to ``word``; empty if no key is similar."""
-    return "".join(known[key] for key in get_close_matches(word, known, 1, 0.7))
-
-
-def mask_unless_word(text: str) -> str:
-    """Return ``text`` if it is a word, such as the name of a key with a typing error; else it may be a secret."""
-    return text if _WORD.fullmatch(text) else MASK
-
-
-MASK = "********"
-_WORD = re.compile(r"(--?)?[A-Za-z]{1,20}([._-][A-Za-z]{1,20}){0,5}")
-
-
-def refuse_placeholder(text: str) -> None:
+def reject_placeholder(text: str) -> None:
     """Raise ValueError if ``text`` has a variable or a template that another program should have replaced."""
     if _PLACEHOLDER.search(text):
         raise ValueError("must not contain a variable or template, which is not replaced here; use the value itself")
@@ -79,7 +67,7 @@ def count(text: str) -> int:
 
 
 def limit(text: str) -> int:
-    """Return a whole number, of which 0 is no limit."""
+    """Return a whole number, where 0 means no limit."""
     return 0 if text == "0" else count(text)
 
 
@@ -91,11 +79,11 @@ def url_path(text: str) -> str:
 
 
 def external_url(text: str) -> str:
-    """Return the path of the URL under which clients reach the exporter."""
-    found = re.fullmatch(r"https?://[^/?#\s]+([^?#\s]*)", text)
-    if not found:
+    """Return the path of a URL such as ``https://example.org/nomad``."""
+    match = re.fullmatch(r"https?://[^/?#\s]+([^?#\s]*)", text)
+    if not match:
         raise ValueError("must be a URL such as https://example.org/nomad")
-    return url_path(found[1] or "/")
+    return url_path(match[1] or "/")
 
 
 def mode(text: str) -> int:
@@ -114,11 +102,12 @@ def path(text: str) -> Path:
 
 
 def secret(text: str) -> Secret:
+    """Return any text as a value that is never printed."""
     return Secret(text)
 
 
 def token(text: str) -> Secret:
-    """Return a token without a byte order mark and white space around it, as in a token file."""
+    """Return a token. Remove a byte order mark and surrounding white space, as the reader of token files does."""
     stripped = text.removeprefix("\ufeff").strip()
     if not (stripped.isascii() and stripped.isprintable()):
         raise ValueError("must be one line of printable ASCII")
@@ -133,7 +122,7 @@ def name(text: str) -> str:
 
 
 def network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
-    """Return a network such as ``10.0.0.0/16``; an address alone is a network of one."""
+    """Return a network such as ``10.0.0.0/16``. An address without a prefix is a network of that one address."""
     try:
         return ipaddress.ip_network(text)
     except ValueError:
@@ -141,7 +130,7 @@ def network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
 
 
 def expression(text: str) -> str:
-    """Return a filter expression in one line; only Nomad knows whether it is valid."""
+    """Return a filter expression, joined into one line. Only Nomad can tell whether the expression is valid."""
     line = " ".join(text.strip().splitlines())
     if not is_printable(line) or len(line) > 2000:
         raise ValueError("must be a printable expression of at most 2000 characters")
@@ -159,18 +148,36 @@ def one_of(choices: Sequence[str]) -> Callable[[str], str]:
     return parse
 
 
+def key_of(choices: Mapping[str, T]) -> Callable[[str], T]:
+    """Return a parser that accepts only the exact keys of ``choices``, and returns the value of the key."""
+
+    def parse(text: str) -> T:
+        if text not in choices:
+            raise ValueError(f"must be one of {', '.join(choices)}")
+        return choices[text]
+
+    return parse
+
+
+def boolean(text: str) -> bool:
+    """Return the value of ``true`` or ``false``, which must be in lower case."""
+    return key_of({"true": True, "false": False})(text)
+
+
 class AgentUrl(NamedTuple):
-    """The address of an agent in a URL, the ``user:password`` in the URL, and whether the URL has a port."""
+    """The parts of the URL of an agent or a proxy."""
 
     address: Address
     user_info: Secret | None = None
+    """The ``user:password`` in the URL."""
     has_port: bool = True
+    """False if the URL has no port, so that ``address`` has the default port of the scheme."""
 
 
 def agent_url(text: str) -> AgentUrl:
-    """Return the address in a URL, and the ``user:password`` in the URL, if any.
+    """Return the parts of the URL of an agent.
 
-    As in Nomad's own client, the default port is that of the scheme.
+    As in Nomad's own client, a URL without a port means port 80 or 443, and not 4646.
     """
     if not (text.isascii() and text.isprintable()) or " " in text:
         raise ValueError("must be printable ASCII without spaces")
@@ -180,35 +187,39 @@ def agent_url(text: str) -> AgentUrl:
             raise ValueError("must be a URL such as unix:///path/to/api.sock")
         return AgentUrl(Address("unix", path=parts.path))
     if parts.scheme not in _DEFAULT_PORTS or not parts.netloc:
-        raise ValueError(_AGENT_URL)
-    # A prefix that was dropped would poll another path.
+        raise ValueError(_MUST_BE_AGENT_URL)
+    # Silently dropping the path would poll another URL than the user gave.
     if parts.path.strip("/") or parts.query or parts.fragment:
         raise ValueError("must end after the port: Nomad serves its API at the root, not below a path")
     scheme: Scheme = "https" if parts.scheme == "https" else "http"
-    host, port = _host(parts), _port(parts)
-    return AgentUrl(Address(scheme, host, port or _DEFAULT_PORTS[scheme]), _user_info(parts), port is not None)
+    host = _host(parts)
+    port = _port(parts)
+    address = Address(scheme, host, port or _DEFAULT_PORTS[scheme])
+    return AgentUrl(address, _user_info(parts), has_port=port is not None)
 
 
 def proxy_url(text: str) -> AgentUrl:
-    """Return the address of an HTTP proxy in a URL, and the ``user:password`` in the URL, if any."""
+    """Return the parts of the URL of an HTTP proxy."""
     with suppress(ValueError):
-        if (url := agent_url(text)).address.scheme == "http":
+        url = agent_url(text)
+        if url.address.scheme == "http":
             return url
     raise ValueError("must be a URL such as http://proxy.example.org:3128")
 
 
 def _host(parts: SplitResult) -> str:
-    """Return the host, decoded. Refuse an IPv6 address without brackets: its end would be read as a port."""
+    """Return the decoded host. Reject an IPv6 address without brackets, whose last group would be read as a port."""
     host_and_port = parts.netloc.rpartition("@")[2]
     if host_and_port.count(":") > 1 and "[" not in host_and_port:
         raise ValueError("must have an IPv6 address in brackets, such as http://[2001:db8::1]:4646")
     if not _HOST_AND_PORT.fullmatch(host_and_port):
-        raise ValueError(_AGENT_URL)
+        raise ValueError(_MUST_BE_AGENT_URL)
     host = parts.hostname or ""
-    # A zone is in a URL as %25eth0 (RFC 6874), and everywhere else as %eth0.
-    host = host.replace("%25", "%", 1) if ":" in host else unquote(host)
+    is_ipv6 = ":" in host
+    # A URL writes the zone of an IPv6 address as %25eth0 (RFC 6874), but a socket needs %eth0.
+    host = host.replace("%25", "%", 1) if is_ipv6 else unquote(host)
     if not (_is_ip_address(host) or _HOST_NAME.fullmatch(host)):
-        raise ValueError(_AGENT_URL)
+        raise ValueError(_MUST_BE_AGENT_URL)
     return host
 
 
@@ -220,16 +231,11 @@ def _is_ip_address(text: str) -> bool:
     return True
 
 
-def mask_password(text: str) -> str:
-    """Return ``text`` without the ``user:password`` that a URL can contain."""
-    return re.sub(r"^(\w+://)?.*@", r"\1********@", text, flags=re.DOTALL)
-
-
 def _split(text: str) -> SplitResult:
     try:
         return urlsplit(text)
     except ValueError:
-        raise ValueError(_AGENT_URL) from None
+        raise ValueError(_MUST_BE_AGENT_URL) from None
 
 
 def _port(parts: SplitResult) -> int | None:
@@ -249,15 +255,21 @@ def _user_info(parts: SplitResult) -> Secret | None:
 
 
 def listen_address(text: str) -> Listen:
-    """Return the address in ``9441``, ``:9441``, ``host:9441``, ``[::1]:9441`` or ``unix:/path``; 0 is any port."""
+    """Return the address in ``9441``, ``:9441``, ``host:9441``, ``[::1]:9441`` or ``unix:/path``.
+
+    Port 0 means any free port.
+    """
     if text.startswith("unix:"):
         path = text.removeprefix("unix:")
         if not path:
             raise ValueError("must be an address such as unix:/run/nomad-exporter.sock")
         return Listen(path=path)
     host, _, port = text.rpartition(":")
-    bare = host[1:-1] if host.startswith("[") and host.endswith("]") else host
-    is_port = re.fullmatch(r"[0-9]{1,5}", port) and int(port) <= 65535
-    if not is_port or (":" in bare and bare == host):
+    has_brackets = host.startswith("[") and host.endswith("]")
+    is_valid_host = has_brackets or ":" not in host
+    is_valid_port = re.fullmatch(r"[0-9]{1,5}", port) and int(port) <= 65535
+    if not (is_valid_host and is_valid_port):
         raise ValueError("must be an address such as :9441, 127.0.0.1:9441, [::1]:9441 or unix:/path")
-    return Listen(bare, int(port))
+    if has_brackets:
+        host = host[1:-1]
+    return Listen(host, int(port))

@@ -17,18 +17,17 @@ T = TypeVar("T")
 
 PREFIX = "NOMAD_EXPORTER_"
 
-FILE_FLAG, FILE_VARIABLE = "--config.file", f"{PREFIX}CONFIG_FILE"
-"""What names the configuration file."""
+FILE_FLAG = "--config.file"
+FILE_VARIABLE = f"{PREFIX}CONFIG_FILE"
 
 TASK_ADDRESS = "NOMAD_UNIX_ADDR"
-"""Variable in which Nomad passes a task the socket of the task's own agent; used if no other address is set."""
-
+"""The variable in which Nomad gives a task the socket of the task's own agent. Any other address takes precedence."""
 
 AGENT = "nomad"
-"""Section of the settings that describe one agent."""
+"""The section of the settings that describe one agent."""
 
 DISCOVER = "discover"
-"""Section of the settings that describe a seed, beside those of its agent."""
+"""The section of the settings that a seed has in addition to the settings of an agent."""
 
 SECTIONS: Mapping[str, str] = {
     AGENT: "Agent",
@@ -40,9 +39,11 @@ SECTIONS: Mapping[str, str] = {
 }
 """The sections of settings, and the heading of each in the help and in the documentation."""
 
+SECRET_METAVARS = frozenset({"FILE", "DIR", "URL"})
+"""The kinds of values, by ``Setting.metavar``, that can contain a secret.
 
-HOLD_SECRETS = frozenset({"FILE", "DIR", "URL"})
-"""The kinds of values, by ``Setting.metavar``, into which users put secrets: a key instead of its path, a password."""
+Users paste a private key where its path belongs, and a URL can have a password.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,26 +51,26 @@ class Setting:
     """One setting."""
 
     name: str
-    """Dotted, such as ``poll.interval``."""
+    """The flag without its leading dashes, such as ``poll.interval``."""
     help: str
     parse: Callable[[str], Any]
     metavar: str = ""
     default: str | None = None
     nomad: tuple[str, ...] = ()
     """Nomad's own variables for the setting."""
-    # A secret has no flag and no variable but Nomad's: every user of a machine can read the arguments of a process.
-    secret: bool = False
-    switch: bool = False
+    is_secret: bool = False
+    """Whether only Nomad's own variable sets it. A secret has no flag, as other users can see a process's arguments."""
+    is_switch: bool = False
     """Whether the flag takes no value."""
-    repeat: bool = False
-    """Whether the flag can be repeated; the value is then a tuple."""
-    in_check: bool = True
-    """Whether the setting affects a single poll, so that ``check`` has a flag for it."""
+    is_repeatable: bool = False
+    """Whether the flag can be given several times. The value is then a tuple."""
+    has_check_flag: bool = True
+    """Whether the command ``check`` has the flag, which it does if the setting affects a single poll."""
 
     @property
     def can_hold_secret(self) -> bool:
-        """Whether no message may quote the value."""
-        return self.secret or self.metavar in HOLD_SECRETS
+        """Whether the value can contain a secret, so that no message may quote it."""
+        return self.is_secret or self.metavar in SECRET_METAVARS
 
     @property
     def flag(self) -> str:
@@ -77,24 +78,31 @@ class Setting:
 
     @property
     def section(self) -> str:
-        """Key in ``SECTIONS``, and the section in a configuration file for all but the settings of an agent."""
-        return DISCOVER if self.name.startswith("nomad.discover") else self.name.partition(".")[0]
+        """The key in ``SECTIONS``. Except for ``AGENT`` and ``DISCOVER``, it is also the section of the file."""
+        if self.name.startswith("nomad.discover"):
+            return DISCOVER
+        return self.name.partition(".")[0]
 
     @property
     def key(self) -> str:
-        """Key in the section: ``max_age`` for ``--poll.max-age``, ``name`` for ``--nomad.agent-name``."""
+        """The key in the file: ``max_age`` for ``--poll.max-age``, and ``name`` for ``--nomad.agent-name``."""
         key = self.name.partition(".")[2].replace("-", "_").replace(".", "_")
         return key.removeprefix("discover_" if self.section == DISCOVER else "agent_")
 
     @property
     def variables(self) -> tuple[str, ...]:
-        """Environment variables of the setting; the first one that is not empty counts."""
-        return self.nomad if self.secret else (self.own_variable, *self.nomad)
+        """The environment variables of the setting. The first variable that is not empty decides."""
+        if self.is_secret:
+            return self.nomad
+        return (self.own_variable, *self.nomad)
 
     @property
     def own_variable(self) -> str:
-        """The exporter's own variable, which a secret does not have."""
+        """The name of the exporter's own variable. For a secret, the exporter does not read this variable."""
         return PREFIX + self.name.upper().replace(".", "_").replace("-", "_")
+
+
+# Each of these functions declares a field of ``Settings``, and gives it the type of its parsed value.
 
 
 def _setting(name: str, help: str, parse: Callable[[str], T], **options: Any) -> T:
@@ -106,13 +114,13 @@ def _optional(name: str, help: str, parse: Callable[[str], T], **options: Any) -
 
 
 def _repeated(name: str, help: str, parse: Callable[[str], T], **options: Any) -> tuple[T, ...]:
-    return cast(
-        "tuple[T, ...]", field(metadata={"setting": Setting(name=name, help=help, parse=parse, repeat=True, **options)})
-    )
+    setting = Setting(name=name, help=help, parse=parse, is_repeatable=True, **options)
+    return cast("tuple[T, ...]", field(metadata={"setting": setting}))
 
 
 def _switch(name: str, help: str, **options: Any) -> bool:
-    return cast(bool, field(metadata={"setting": Setting(name=name, help=help, parse=bool, switch=True, **options)}))
+    setting = Setting(name=name, help=help, parse=bool, is_switch=True, **options)
+    return cast(bool, field(metadata={"setting": setting}))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,12 +150,12 @@ class Settings:
     token_file: Path | None = _optional(
         "nomad.token-file", "File with the ACL token; takes precedence over NOMAD_TOKEN.", parsers.path, metavar="FILE"
     )
-    token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, secret=True, nomad=("NOMAD_TOKEN",))
+    token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, is_secret=True, nomad=("NOMAD_TOKEN",))
     http_auth: Secret | None = _optional(
         "nomad.http-auth",
         "Basic authentication at a proxy in front of the agent, as user:password.",
         parsers.secret,
-        secret=True,
+        is_secret=True,
         nomad=("NOMAD_HTTP_AUTH",),
     )
     ca_file: Path | None = _optional(
@@ -214,7 +222,7 @@ class Settings:
         parsers.duration,
         metavar="DURATION",
         default="15s",
-        in_check=False,
+        has_check_flag=False,
     )
     health_interval: float = _setting(
         "poll.health-interval",
@@ -222,14 +230,14 @@ class Settings:
         parsers.duration,
         metavar="DURATION",
         default="5s",
-        in_check=False,
+        has_check_flag=False,
     )
     client_health_interval: float | None = _optional(
         "poll.client-health-interval",
         "Health interval of agents that are only clients (default: as for servers).",
         parsers.duration,
         metavar="DURATION",
-        in_check=False,
+        has_check_flag=False,
     )
     discover_interval: float = _setting(
         "poll.discover-interval",
@@ -237,14 +245,14 @@ class Settings:
         parsers.duration,
         metavar="DURATION",
         default="30s",
-        in_check=False,
+        has_check_flag=False,
     )
     max_requests_per_second: int | None = _optional(
         "poll.max-requests-per-second",
         "Maximum requests to all agents; longer intervals keep it (default: none).",
         parsers.count,
         metavar="NUMBER",
-        in_check=False,
+        has_check_flag=False,
     )
     timeout: float | None = _optional(
         "poll.timeout",
@@ -257,7 +265,7 @@ class Settings:
         "Maximum age of exported values (default: 3 × the longest interval).",
         parsers.duration,
         metavar="DURATION",
-        in_check=False,
+        has_check_flag=False,
     )
     autopilot: bool = _switch("poll.autopilot", "Also poll autopilot's health (operator:read, Raft protocol 3).")
     failure_threshold: int = _setting(
@@ -266,7 +274,7 @@ class Settings:
         parsers.count,
         metavar="NUMBER",
         default="3",
-        in_check=False,
+        has_check_flag=False,
     )
     heartbeat_grace: float = _setting(
         "verdict.heartbeat-grace",
@@ -298,20 +306,20 @@ class Settings:
         parsers.listen_address,
         metavar="ADDRESS",
         default=":9441",
-        in_check=False,
+        has_check_flag=False,
     )
     probe_listen: tuple[Listen, ...] = _repeated(
         "web.probe-listen-address",
         "Additional address for probes alone, always plain HTTP; repeatable.",
         parsers.listen_address,
         metavar="ADDRESS",
-        in_check=False,
+        has_check_flag=False,
     )
     probe_details: bool = _switch(
-        "web.probe-details", "Add names, numbers and messages to the responses to probes there.", in_check=False
+        "web.probe-details", "Add names, numbers and messages to the responses to probes there.", has_check_flag=False
     )
     systemd_socket: bool = _switch(
-        "web.systemd-socket", "Serve on the sockets from systemd instead of --web.listen-address.", in_check=False
+        "web.systemd-socket", "Serve on the sockets from systemd instead of --web.listen-address.", has_check_flag=False
     )
     socket_mode: int = _setting(
         "web.socket-mode",
@@ -319,14 +327,14 @@ class Settings:
         parsers.mode,
         metavar="MODE",
         default="0660",
-        in_check=False,
+        has_check_flag=False,
     )
     web_config_file: Path | None = _optional(
         "web.config.file",
         "YAML file with TLS, passwords and headers of the web server.",
         parsers.path,
         metavar="FILE",
-        in_check=False,
+        has_check_flag=False,
     )
     telemetry_path: str = _setting(
         "web.telemetry-path",
@@ -334,21 +342,21 @@ class Settings:
         parsers.url_path,
         metavar="PATH",
         default="/metrics",
-        in_check=False,
+        has_check_flag=False,
     )
     external_url: str | None = _optional(
         "web.external-url",
         "URL of the exporter behind a reverse proxy.",
         parsers.external_url,
         metavar="URL",
-        in_check=False,
+        has_check_flag=False,
     )
     route_prefix: str | None = _optional(
         "web.route-prefix",
         "Prefix of all paths (default: path of --web.external-url).",
         parsers.url_path,
         metavar="PATH",
-        in_check=False,
+        has_check_flag=False,
     )
     max_requests: int = _setting(
         "web.max-requests",
@@ -356,13 +364,13 @@ class Settings:
         parsers.limit,
         metavar="NUMBER",
         default="40",
-        in_check=False,
+        has_check_flag=False,
     )
     disable_exporter_metrics: bool = _switch(
-        "web.disable-exporter-metrics", "Leave out the metrics of the exporter's process.", in_check=False
+        "web.disable-exporter-metrics", "Leave out the metrics of the exporter's process.", has_check_flag=False
     )
     enable_lifecycle: bool = _switch(
-        "web.enable-lifecycle", "Enable reloading the configuration by POST /-/reload.", in_check=False
+        "web.enable-lifecycle", "Enable reloading the configuration by POST /-/reload.", has_check_flag=False
     )
     log_level: str = _setting(
         "log.level",
@@ -370,7 +378,7 @@ class Settings:
         parsers.one_of(logs.LEVELS),
         metavar="LEVEL",
         default="info",
-        in_check=False,
+        has_check_flag=False,
     )
     log_format: str = _setting(
         "log.format",
@@ -378,7 +386,7 @@ class Settings:
         parsers.one_of(logs.FORMATS),
         metavar="FORMAT",
         default="logfmt",
-        in_check=False,
+        has_check_flag=False,
     )
 
 
@@ -389,9 +397,11 @@ FORMER: Mapping[str, Setting] = {
     field: replace(SETTINGS[field], name=name)
     for field, name in (("failure_threshold", "verdict.attempts"), ("max_leader_contact", "verdict.max-contact"))
 }
-"""Settings under their former names, by field. Flag, variable and key still work, but no help lists them."""
+"""Settings under their former names, by field. The former flag, variable and key work, but no help lists them."""
 
 
 def former_warning(current: str, *, has_both: bool) -> str:
-    """Return what to say after a former name, given the ``current`` name of the same flag, variable or key."""
-    return f"is ignored: its current name {current} is also set" if has_both else f"is deprecated; use {current}"
+    """Return the warning that follows a former name. ``current`` is the new name of the flag, variable or key."""
+    if has_both:
+        return f"is ignored: its current name {current} is also set"
+    return f"is deprecated; use {current}"

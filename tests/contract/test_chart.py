@@ -39,7 +39,7 @@ def test_versions_are_those_of_the_exporter() -> None:
 
 
 def keys(section: str) -> set[str]:
-    return {setting.key for setting in SETTINGS.values() if setting.section == section and not setting.secret}
+    return {setting.key for setting in SETTINGS.values() if setting.section == section and not setting.is_secret}
 
 
 @pytest.mark.parametrize("section", ["poll", "verdict"])

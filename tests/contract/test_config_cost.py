@@ -16,7 +16,8 @@ from nomad_exporter.cli import entry
 from nomad_exporter.cli.check import command as check
 from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.load import RawSettings, load_config
+from nomad_exporter.config.load import load_config
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.nomad.client import tls
 from tests.support.settings import DEFAULTS
 from tests.support.work import work

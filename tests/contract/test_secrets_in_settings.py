@@ -72,7 +72,7 @@ def written(folder: Path, document: Any) -> Path:
 
 
 @pytest.mark.parametrize("text", TEXTS.values(), ids=TEXTS)
-@pytest.mark.parametrize("field", [field for field in FIELDS if not SETTINGS[field].secret])
+@pytest.mark.parametrize("field", [field for field in FIELDS if not SETTINGS[field].is_secret])
 def test_value_of_a_flag_is_not_quoted(output: Output, field: str, text: str) -> None:
     both = [f"{SETTINGS[name].flag}={text}" for name in (field, PAIRS.get(field)) if name]
     address = [] if field == "address" else ["--nomad.address=https://localhost"]

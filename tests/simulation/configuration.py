@@ -10,9 +10,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
-from nomad_exporter.config.load import RawSettings, load_config
+from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.parsers import agent_url
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS
 from tests.simulation.datacenter import Datacenter
 from tests.simulation.machines import BALANCER, OTHER_NETWORK, OUTSIDE_NETWORK, OWN_NETWORK, address_of

@@ -20,7 +20,7 @@ MAX_CONNECTIONS = 30
 
 PROGRAM = """
 import asyncio, pathlib, sys
-from nomad_exporter.config.watch import load_web_config
+from nomad_exporter.config.web_current import load_web_config
 from nomad_exporter.server.listen import Listen, listen
 from nomad_exporter.server.protocol import Protocol
 from nomad_exporter.server.uvicorn import Listener, serve

@@ -14,7 +14,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
-from nomad_exporter.config import file, web_file
+from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
@@ -160,11 +160,11 @@ VALUES: Mapping[str, Iterable[str]] = {
     "agents[].role: *": file.ROLES,
     "log.format: *": logs.FORMATS,
     "log.level: *": logs.LEVELS,
-    "tls_server_config.cipher_suites: [*]": web_file.CIPHER_SUITES,
-    "tls_server_config.client_auth_type: *": web_file.CLIENT_AUTH_TYPES,
+    "tls_server_config.cipher_suites: [*]": web_tls.CIPHER_SUITES,
+    "tls_server_config.client_auth_type: *": web_tls.CLIENT_AUTH_TYPES,
     "tls_server_config.curve_preferences: [*]": CURVES,
-    "tls_server_config.max_version: *": web_file.VERSIONS,
-    "tls_server_config.min_version: *": web_file.VERSIONS,
+    "tls_server_config.max_version: *": web_tls.VERSIONS,
+    "tls_server_config.min_version: *": web_tls.VERSIONS,
     **{f"http_server_config.headers.{name}: *": known for name, known in web_file.HEADERS.items()},
 }
 """What has one of a few values, and these values; an asterisk is in their place."""

@@ -32,8 +32,9 @@ from nomad_exporter.cli.options import (
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import AgentEntries, File
-from nomad_exporter.config.load import RawSettings, check_credentials, load_config, locate, read_file
+from nomad_exporter.config.load import load_config, read_file
 from nomad_exporter.config.model import Config
+from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.verdicts.reasons import Question
@@ -83,7 +84,7 @@ def command() -> click.Command:
     return _Command(
         "check",
         callback=click.pass_context(_check),
-        params=[*_parameters(), *options({field for field, setting in SETTINGS.items() if setting.in_check})],
+        params=[*_parameters(), *options({field for field, setting in SETTINGS.items() if setting.has_check_flag})],
         help=_HELP,
         epilog=EPILOG,
         context_settings=CONTEXT,
@@ -227,6 +228,8 @@ def _agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agen
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Iterable[Agent]) -> None:
     """Raise ConfigError or DocumentError for a credential file that waiting does not make readable."""
+    from nomad_exporter.config.credentials import check_credentials
+
     polled = {agent.key for agent in agents}
     entries: Sequence[AgentEntries] = file.agents or [{} for _ in config.agents]
     pairs = [pair for pair in zip(config.agents, entries, strict=True) if pair[0].key in polled]

@@ -20,8 +20,8 @@ from cryptography.hazmat.primitives.serialization import (
 
 from nomad_exporter.base.file_formats import CERTIFICATE, find_pem_cause
 from nomad_exporter.config import parsers, yaml
+from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.load import check_credentials
 from nomad_exporter.nomad.agent import Address, Agent, Tls
 from nomad_exporter.nomad.client.tls import read_token
 from nomad_exporter.server.tls import ServerTls, TlsError, build_context

@@ -461,7 +461,7 @@ def test_help_lists_every_flag_and_every_default(capsys: pytest.CaptureFixture[s
     command().main(["--help"], standalone_mode=False)
 
     text = " ".join(capsys.readouterr().out.split())
-    public = [setting for setting in SETTINGS.values() if not setting.secret]
+    public = [setting for setting in SETTINGS.values() if not setting.is_secret]
     assert [setting.flag for setting in public if f" {setting.flag} " not in text] == []
     assert [setting.flag for setting in public if help_text(setting) not in text] == []
     assert text.count("(default: ") == sum("(default: " in help_text(setting) for setting in public)

@@ -8,10 +8,10 @@ import click
 import pytest
 
 from nomad_exporter.cli.options import Value, from_context, help_text, options
-from nomad_exporter.config.load import RawSettings
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, Setting
 
-PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.secret}
+PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.is_secret}
 
 
 def read(*arguments: str, **kwargs: Any) -> RawSettings:

@@ -11,8 +11,10 @@ import pytest
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import RESERVED_LABELS
-from nomad_exporter.config.load import RawSettings, load_config
-from nomad_exporter.config.model import Config, PollConfig
+from nomad_exporter.config.intervals import PollConfig
+from nomad_exporter.config.load import load_config
+from nomad_exporter.config.model import Config
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.metrics.families.polls import AGENT_INFO
 from nomad_exporter.nomad.agent import Address, Agent, Secret, Tls
 from nomad_exporter.nomad.models import Role

@@ -47,12 +47,12 @@ def test_secret_is_hidden_in_repr() -> None:
 )
 def test_placeholder_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="must not contain a variable or template"):
-        parsers.refuse_placeholder(text)
+        parsers.reject_placeholder(text)
 
 
 @pytest.mark.parametrize("text", ["", "$", "$5", "pa$$word", "a{b}", "${}", "$(", "{{"])
 def test_text_without_placeholder_is_accepted(text: str) -> None:
-    parsers.refuse_placeholder(text)
+    parsers.reject_placeholder(text)
 
 
 @pytest.mark.parametrize("text", ["b4d", " b4d\n", "b4d\r\n"])
@@ -146,20 +146,6 @@ def test_agent_url_may_hold_user_and_password(text: str, user_info: str) -> None
     assert address == Address("https", "nomad", 4646)
     assert secret
     assert secret.reveal() == user_info
-
-
-@pytest.mark.parametrize(
-    ("text", "shown"),
-    [
-        pytest.param("http://user:hidden@nomad:99999", "http://********@nomad:99999", id="user-and-password"),
-        pytest.param("http://user:hi@dden@nomad:99999", "http://********@nomad:99999", id="an-at-in-the-password"),
-        pytest.param("user:hidden@nomad:4646", "********@nomad:4646", id="without-scheme"),
-        pytest.param("http://nomad:99999", "http://nomad:99999", id="without-password"),
-        pytest.param("soon", "soon", id="no-address"),
-    ],
-)
-def test_mask_password_hides_user_and_password(text: str, shown: str) -> None:
-    assert parsers.mask_password(text) == shown
 
 
 @pytest.mark.parametrize(

@@ -12,8 +12,8 @@ from nomad_exporter.config.settings import SECTIONS, SETTINGS, Setting, Settings
 from nomad_exporter.nomad.agent import Address, Secret
 from nomad_exporter.verdicts.thresholds import Thresholds
 
-SECRETS = [setting for setting in SETTINGS.values() if setting.secret]
-PUBLIC = [setting for setting in SETTINGS.values() if not setting.secret]
+SECRETS = [setting for setting in SETTINGS.values() if setting.is_secret]
+PUBLIC = [setting for setting in SETTINGS.values() if not setting.is_secret]
 
 
 def by_name(setting: Setting) -> str:
@@ -50,7 +50,7 @@ def test_default_is_valid(setting: Setting) -> None:
     setting.parse(setting.default)
 
 
-@pytest.mark.parametrize("setting", [setting for setting in PUBLIC if not setting.switch], ids=by_name)
+@pytest.mark.parametrize("setting", [setting for setting in PUBLIC if not setting.is_switch], ids=by_name)
 def test_setting_with_value_has_metavar(setting: Setting) -> None:
     assert setting.metavar.isupper()
 
@@ -107,7 +107,7 @@ def test_setting_belongs_to_a_section(setting: Setting) -> None:
 
 
 def test_settings_without_effect_on_a_single_poll_are_not_in_check() -> None:
-    assert {field for field, setting in SETTINGS.items() if not setting.in_check} == {
+    assert {field for field, setting in SETTINGS.items() if not setting.has_check_flag} == {
         *("interval", "health_interval", "client_health_interval", "max_requests_per_second", "max_age"),
         *("discover_interval", "failure_threshold"),
         *("listen", "probe_listen", "probe_details", "systemd_socket", "socket_mode", "web_config_file"),

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.config import yaml
+from nomad_exporter.config import yaml, yaml_syntax
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.yaml import MAX_BYTES, Node
 
@@ -17,8 +17,8 @@ from nomad_exporter.config.yaml import MAX_BYTES, Node
 @pytest.fixture(autouse=True, params=["libyaml", "python"])
 def _parser(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.param == "python":
-        monkeypatch.setattr(yaml, "FAST_LOADER", None)
-    elif not yaml.FAST_LOADER:
+        monkeypatch.setattr(yaml_syntax, "FAST_LOADER", None)
+    elif not yaml_syntax.FAST_LOADER:
         pytest.skip("PyYAML was built without libyaml")
 
 
@@ -128,7 +128,7 @@ def test_largest_file_is_read(file: Path, monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_file_with_too_many_values_is_refused(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(yaml, "MAX_EVENTS", 100)
+    monkeypatch.setattr(yaml_syntax, "MAX_EVENTS", 100)
 
     assert error_of(file, b"a: [\n" + b"1, " * 100) == "fleet.yml:2: more keys and values than a configuration can have"
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 import yaml
 
-from nomad_exporter.config import yaml as syntax
-from nomad_exporter.config.yaml import InvalidYaml, compose
+from nomad_exporter.config import yaml_syntax as syntax
+from nomad_exporter.config.yaml_syntax import InvalidYaml, compose
 
 pytestmark = pytest.mark.skipif(not syntax.FAST_LOADER, reason="PyYAML was built without libyaml")
 

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from nomad_exporter.config import parsers
-from nomad_exporter.config.model import Config, PollConfig, build_config, requests_per_second
+from nomad_exporter.config.intervals import PollConfig, requests_per_second
+from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.thresholds import Thresholds

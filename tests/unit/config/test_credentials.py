@@ -9,8 +9,8 @@ import pytest
 import trustme
 
 from nomad_exporter.config import file
+from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.load import check_credentials
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
 
 HTTP = Address("http", "nomad.example.org", 4646)

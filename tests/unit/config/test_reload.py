@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from nomad_exporter.app.exporter import Exporter
-from nomad_exporter.config.load import RawSettings, load_config
+from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
+from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.web.site import ReloadError
 from tests.support.settings import DEFAULTS
 

@@ -1,0 +1,79 @@
+"""A trial read of the credential files, for ``--config.check`` and ``check --wait``.
+
+This module loads the TLS library, so the commands import it only when they need it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from nomad_exporter.base.credential_files import CredentialError, check_key, load_key_pair
+from nomad_exporter.config.errors import ConfigError, DocumentError
+from nomad_exporter.config.file import AgentEntries
+from nomad_exporter.config.settings import SETTINGS
+from nomad_exporter.nomad.agent import Agent, Tls
+from nomad_exporter.nomad.client import tls
+from nomad_exporter.nomad.client.token_form import token_warning
+
+
+class _Check(NamedTuple):
+    """A call that loads one credential. Agents with equal credentials have equal checks."""
+
+    field: str
+    """The setting to blame if the call fails."""
+    load: Callable[..., object]
+    arguments: tuple[Any, ...]
+
+
+def check_credentials(agents: Sequence[Agent], entries: Sequence[AgentEntries] | None = None) -> list[str]:
+    """Read each credential file of ``agents`` once, and return warnings about the files.
+
+    ``entries`` are the entries of the same agents in the configuration file, if the file lists them.
+    Raises ConfigError or DocumentError, which name the setting whose file cannot be used.
+    """
+    done: set[_Check] = set()
+    warnings = []
+    for index, agent in enumerate(agents):
+        for check in _checks_of(agent):
+            if check in done:
+                continue
+            done.add(check)
+            try:
+                content = check.load(*check.arguments)
+            except CredentialError as error:
+                raise _blame_setting(error, check, entries[index] if entries else {}) from None
+            if check.field == "token_file":
+                warning = token_warning(str(content))
+                if warning:
+                    warnings.append(f"{agent.credentials.token_file} {warning}")
+    return warnings
+
+
+def _checks_of(agent: Agent) -> Iterator[_Check]:
+    """Yield a check for each credential file that the polls of ``agent`` use."""
+    if agent.credentials.token_file:
+        yield _Check("token_file", tls.read_token, (agent.credentials.token_file,))
+    if agent.address.scheme != "https":
+        return
+    files = agent.tls
+    roots = Tls(ca_file=files.ca_file, ca_path=files.ca_path)
+    yield _Check("ca_file" if files.ca_file else "ca_path", tls.context, (roots,))
+    if files.key_file:
+        yield _Check("key_file", check_key, (files.key_file,))
+        yield _Check("cert_file", _check_key_pair, (files.cert_file, files.key_file))
+
+
+def _check_key_pair(cert_file: Path, key_file: Path) -> None:
+    load_key_pair(tls.unverified_context(), cert_file, key_file)
+
+
+def _blame_setting(error: CredentialError, check: _Check, entries: AgentEntries) -> ConfigError | DocumentError:
+    """Return the error of a failed check, with the setting or the line of the file that names the credential."""
+    # A damaged key is noticed only when it is loaded together with its certificate.
+    field = "key_file" if error.setting == "key_file" else check.field
+    node = entries.get(SETTINGS[field].key)
+    if node:
+        return DocumentError(node.describe(str(error)))
+    return ConfigError(field, str(error))

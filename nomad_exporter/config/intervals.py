@@ -1,0 +1,129 @@
+"""The intervals of polls, and what follows from them: the timeout, the maximum age and the rate of requests."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from nomad_exporter.base import durations
+from nomad_exporter.config.errors import ConfigError
+from nomad_exporter.config.settings import SETTINGS, Settings
+from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.models import Role
+
+DEFAULT_TIMEOUT = 4.0
+
+MAX_TIMEOUT_SHARE = 0.8
+"""The share of the shortest interval that the timeout may take, so that a poll ends before the next poll is due."""
+
+MAX_AGE_INTERVALS = 3
+"""The default maximum age, as a multiple of the longest interval."""
+
+_ROUNDING_ERROR = 1e-9
+
+
+@dataclass(frozen=True, slots=True)
+class PollConfig:
+    """Intervals, timeout and maximum age of polls, in seconds."""
+
+    interval: float
+    health_interval: float
+    timeout: float
+    max_age: float
+    client_health_interval: float | None = None
+    """The health interval of agents that are only clients. If it is None, they use ``health_interval``."""
+
+
+def build_poll_config(settings: Settings) -> PollConfig:
+    """Return the intervals, the timeout and the maximum age that ``settings`` describe. Raises ConfigError."""
+    client_interval = settings.client_health_interval
+    if client_interval is not None and client_interval < settings.health_interval:
+        raise ConfigError(
+            "client_health_interval",
+            f"{durations.text(client_interval)} is shorter than {{}} ({durations.text(settings.health_interval)})",
+            "health_interval",
+        )
+    return PollConfig(
+        interval=settings.interval,
+        health_interval=settings.health_interval,
+        timeout=_timeout(settings),
+        max_age=_max_age(settings),
+        client_health_interval=client_interval,
+    )
+
+
+def _timeout(settings: Settings) -> float:
+    """Return the timeout of a poll. Raises ConfigError if it is too long for the shortest interval."""
+    shortest = min(settings.interval, settings.health_interval)
+    maximum = shortest * MAX_TIMEOUT_SHARE
+    if settings.timeout is None:
+        return min(DEFAULT_TIMEOUT, maximum)
+    if settings.timeout > maximum + _ROUNDING_ERROR:
+        raise ConfigError(
+            "timeout",
+            f"{durations.text(settings.timeout)} exceeds {MAX_TIMEOUT_SHARE * 100:g} % of {{}} "
+            f"({durations.text(shortest)}); maximum is {durations.text(maximum)}",
+            _interval_field(settings, shortest),
+        )
+    return settings.timeout
+
+
+def _max_age(settings: Settings) -> float:
+    """Return the maximum age of exported values. Raises ConfigError if it is shorter than the longest interval."""
+    longest = max(settings.interval, settings.health_interval, settings.client_health_interval or 0.0)
+    if settings.max_age is None:
+        return longest * MAX_AGE_INTERVALS
+    if settings.max_age < longest:
+        raise ConfigError(
+            "max_age",
+            f"{durations.text(settings.max_age)} is shorter than {{}} ({durations.text(longest)})",
+            _interval_field(settings, longest),
+        )
+    return settings.max_age
+
+
+def _interval_field(settings: Settings, seconds: float) -> str:
+    """Return the field of the first interval that is ``seconds`` long."""
+    fields = ("interval", "health_interval", "client_health_interval")
+    return next(field for field in fields if getattr(settings, field) == seconds)
+
+
+def limit_requests(poll: PollConfig, agents: Iterable[Agent], settings: Settings) -> tuple[PollConfig, tuple[str, ...]]:
+    """Return ``poll`` with intervals that keep ``--poll.max-requests-per-second``, and a warning if they grew."""
+    limit = settings.max_requests_per_second
+    if not limit:
+        return poll, ()
+    rate = requests_per_second(agents, poll, autopilot=settings.autopilot)
+    # Round up to tenths. The inner rounding keeps a floating-point error from adding a tenth.
+    factor = math.ceil(round(10 * rate / limit, 3)) / 10
+    if factor <= 1:
+        return poll, ()
+    setting = SETTINGS["max_requests_per_second"]
+    warning = f"all poll intervals are {factor:g} times as long, as {setting.name} is {limit}"
+    return _lengthen(poll, factor), (warning,)
+
+
+def _lengthen(poll: PollConfig, factor: float) -> PollConfig:
+    """Return ``poll`` with all intervals and the maximum age multiplied by ``factor``. The timeout stays."""
+    client_interval = poll.client_health_interval
+    if client_interval is not None:
+        client_interval *= factor
+    return replace(
+        poll,
+        interval=poll.interval * factor,
+        health_interval=poll.health_interval * factor,
+        client_health_interval=client_interval,
+        max_age=poll.max_age * factor,
+    )
+
+
+def requests_per_second(agents: Iterable[Agent], poll: PollConfig, *, autopilot: bool) -> float:
+    """Return the highest rate of requests to all agents. An agent without a configured role counts as a server."""
+    client_rate = 1 / poll.interval + 1 / (poll.client_health_interval or poll.health_interval)
+    # In each interval, a server is polled for ``self`` and ``members``, and for ``self`` again if it seems behind its
+    # leader. Each poll of a healthy server's health takes two requests. The list of nodes is left out, because only one
+    # server of each region is asked for it.
+    requests_per_interval = 4 if autopilot else 3
+    server_rate = requests_per_interval / poll.interval + 2 / poll.health_interval
+    return sum(client_rate if agent.roles == {Role.CLIENT} else server_rate for agent in agents)

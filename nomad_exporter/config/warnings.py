@@ -1,0 +1,148 @@
+"""Warnings about settings that are valid, but probably not what the user meant.
+
+Each warning is one line that names the flag, the variable, the line of the file or the agents that it is about.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+from nomad_exporter.base.text import format_list
+from nomad_exporter.config.file import AgentEntries
+from nomad_exporter.config.parsers import agent_url
+from nomad_exporter.config.quoting import suggest
+from nomad_exporter.config.raw import RawSettings
+from nomad_exporter.config.settings import (
+    AGENT,
+    DISCOVER,
+    FILE_VARIABLE,
+    FORMER,
+    PREFIX,
+    SETTINGS,
+    Settings,
+    former_warning,
+)
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.client.token_form import token_warning
+
+_VARIABLE_TO_SET: Mapping[str, str] = {
+    FILE_VARIABLE: FILE_VARIABLE,
+    **{setting.own_variable: setting.variables[0] for setting in SETTINGS.values()},
+}
+"""The variable that works, by the variable that a user would expect for a setting.
+
+The two differ only for secrets: ``NOMAD_EXPORTER_NOMAD_TOKEN`` does not exist, and ``NOMAD_TOKEN`` works.
+"""
+
+_CURRENT_VARIABLES = {former.own_variable: SETTINGS[field].own_variable for field, former in FORMER.items()}
+"""The current name of each renamed variable, by its former name."""
+
+_SERVICE_VARIABLE = re.compile(
+    r"(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)"
+)
+"""What follows ``PREFIX`` in the variables that Kubernetes sets for a service whose name begins with nomad-exporter."""
+
+_DEFAULT_PORTS = {80, 443}
+"""The ports that a URL without a port can lead to."""
+
+
+def about_variables(environment: Mapping[str, str]) -> Iterator[str]:
+    """Yield a warning for each unknown or renamed variable of the exporter, with the variable to set instead."""
+    for name, value in environment.items():
+        if name in _CURRENT_VARIABLES:
+            current = _CURRENT_VARIABLES[name]
+            yield f"{name} {former_warning(current, has_both=bool(environment.get(current)))}"
+            continue
+        is_unknown = name.startswith(PREFIX) and _VARIABLE_TO_SET.get(name) != name
+        if is_unknown and not _is_set_by_kubernetes(name, value):
+            yield _describe_unknown_variable(name)
+
+
+def _is_set_by_kubernetes(name: str, value: str) -> bool:
+    # NOMAD_EXPORTER_PORT is a URL if Kubernetes has set it, and a number if a user meant to set the port.
+    if name.endswith("_PORT") and "://" in value:
+        return True
+    return _SERVICE_VARIABLE.fullmatch(name.removeprefix(PREFIX)) is not None
+
+
+def _describe_unknown_variable(name: str) -> str:
+    # The common prefix would make all names look similar.
+    suggestions = {expected.removeprefix(PREFIX): variable for expected, variable in _VARIABLE_TO_SET.items()}
+    suggestion = suggest(name.removeprefix(PREFIX), suggestions)
+    if suggestion:
+        return f"{name} is ignored: unknown variable, did you mean {suggestion}?"
+    return f"{name} is ignored: unknown variable"
+
+
+def about_ignored_settings(raw: RawSettings) -> Iterator[str]:
+    """Yield a warning for each flag or variable about the default agent. Call this if the file lists agents."""
+    for field, setting in SETTINGS.items():
+        origin = raw.origin(field)
+        if origin and setting.section in (AGENT, DISCOVER):
+            yield f"{origin} is ignored: the configuration file lists agents"
+
+
+def about_default_agent(agent: Agent, settings: Settings, raw: RawSettings) -> Iterator[str]:
+    """Yield warnings about the token and the URLs of the agent that the settings describe."""
+    token_problem = _find_token_problem(agent.credentials)
+    if token_problem:
+        yield f"{raw.origin('token')} {token_problem}"
+    if not settings.address.has_port:
+        yield f"{raw.origin('address')} {_describe_missing_port(settings.address.address)}"
+    if settings.address.user_info and "address" in raw.flags:
+        yield _describe_visible_password("address", "NOMAD_HTTP_AUTH")
+    if settings.proxy and settings.proxy.user_info and "proxy" in raw.flags:
+        yield _describe_visible_password("proxy", SETTINGS["proxy"].own_variable)
+
+
+def about_listed_agents(listed: Sequence[AgentEntries], agents: Sequence[Agent]) -> Iterator[str]:
+    """Yield warnings about the ``agents`` of a file. ``listed`` has the entries of each agent, in the same order."""
+    first_at_address: dict[Address, Agent] = {}
+    for entries, agent in zip(listed, agents, strict=True):
+        address_node = entries["address"]
+        # Testing the port first saves parsing nearly every URL a second time.
+        if agent.address.port in _DEFAULT_PORTS and not agent_url(address_node.text()).has_port:
+            yield address_node.describe(_describe_missing_port(agent.address))
+        token_problem = _find_token_problem(agent.credentials)
+        if token_problem:
+            yield entries["token"].describe(token_problem)
+        first = first_at_address.setdefault(agent.address, agent)
+        if first is not agent:
+            yield address_node.describe(f"is also the address of {first.name}: one agent is polled and counted twice")
+
+
+def about_exposed_credentials(agents: Sequence[Agent], seeds: Sequence[Seed]) -> Iterator[str]:
+    """Yield a warning for each way in which a stranger could obtain the token or the password of some agents."""
+    unlisted_seeds = [seed.agent for seed in seeds if seed.agent not in agents]
+    unencrypted = []
+    unverified = []
+    for agent in (*agents, *unlisted_seeds):
+        if agent.credentials == Credentials():
+            continue
+        if agent.address.scheme == "http" and not agent.address.is_local:
+            unencrypted.append(agent.name)
+        if agent.address.scheme == "https" and agent.tls.skip_verify:
+            unverified.append(agent.name)
+    if unencrypted:
+        yield f"token or password for {format_list(unencrypted)} is sent over plain HTTP to another machine; use https"
+    if unverified:
+        problem = "is sent to any server, as skip_verify is set; set ca_file instead"
+        yield f"token or password for {format_list(unverified)} {problem}"
+
+
+def _find_token_problem(credentials: Credentials) -> str:
+    """Return what is suspicious about a token that is given as a value, or an empty text."""
+    # A token file takes precedence, so the value is not in use.
+    if not credentials.token or credentials.token_file:
+        return ""
+    return token_warning(credentials.token.reveal())
+
+
+def _describe_missing_port(address: Address) -> str:
+    return f"has no port, using {address.port}; the default port of Nomad is 4646"
+
+
+def _describe_visible_password(field: str, variable: str) -> str:
+    return f"{SETTINGS[field].flag} has a password, which other users can see in the arguments; set {variable} instead"
