@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from ipaddress import ip_network
 from pathlib import Path
 
@@ -63,8 +63,15 @@ class Config:
     """The sections that the file sets. A reload compares them, so that an emptied file switches nothing off."""
 
     def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
-        """Return the configuration for the whole fleet: the agents' number can lengthen the intervals."""
-        return build_config(self.settings, agents) if self.seeds else self
+        """Return this configuration for the whole fleet of listed and discovered ``agents``.
+
+        More agents can lengthen the intervals, and with them the thresholds. The ``warnings`` of the result are only
+        about these longer intervals, because the other warnings were logged when the configuration was loaded.
+        """
+        if not self.seeds:
+            return self
+        fleet = build_config(self.settings, agents)
+        return replace(self, agents=agents, poll=fleet.poll, thresholds=fleet.thresholds, warnings=fleet.warnings)
 
 
 def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = ()) -> Config:

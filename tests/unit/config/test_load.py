@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import fields, replace
 from typing import Any
 
 import pytest
@@ -91,3 +92,13 @@ def test_listen_address_may_be_one_value_and_a_port_alone(load: Load, value: str
 def test_unknown_key_names_the_similar_one(load: Load, key: str) -> None:
     with pytest.raises(DocumentError, match=r"unknown key \(did you mean token_file\?\)"):
         load(f"agents: [{{{key}: a}}]")
+
+
+def test_configuration_for_the_fleet_differs_only_in_agents_and_intervals(load: Load) -> None:
+    config = load("discover: [{name: s1, address: 'https://a:4646'}]", max_requests_per_second=1)
+    agents = tuple(replace(config.agents[0], name=f"s{number}") for number in range(10))
+
+    fleet = config.for_fleet(agents)
+
+    changed = {field.name for field in fields(Config) if getattr(fleet, field.name) != getattr(config, field.name)}
+    assert changed == {"agents", "poll", "thresholds", "warnings"}
