@@ -178,7 +178,7 @@ class Exporter:
         self._applied = config
         self._replace_agents(config)
         self._schedule: Schedule = runtime.schedule(
-            jobs=self._jobs(),
+            polls=self._jobs(),
             clock=self._clock,
             timetable=Timetable(),
             workers=self._workers,

@@ -1,4 +1,8 @@
-"""Chores: work beside the polls that can block, as on a dead mount. Each has a thread, and so delays only itself."""
+"""Chores: work other than polls, such as a reload.
+
+A chore can block, for example when it reads a file on a dead mount. Each chore therefore has its own thread, and delays
+only itself.
+"""
 
 from __future__ import annotations
 
@@ -13,36 +17,43 @@ _log = logs.get_logger(__name__)
 
 
 class Chore:
-    """Runs ``work`` once for all requests that arrive before it begins. Safe for threads.
+    """Runs ``work`` on request. Requests that arrive before a run begins share that run. Safe for threads.
 
-    An exception of ``work`` is logged, unless it is one of the ``expected`` ones.
+    An exception of ``work`` is logged as an internal error, unless its type is among the ``expected`` types.
     """
 
     def __init__(self, name: str, work: Callable[[], None], *expected: type[Exception]) -> None:
-        self._name, self._work, self._expected = name, work, expected
+        self._name = name
+        self._work = work
+        self._expected = expected
         self._lock = threading.Lock()
-        self._next: Future[None] | None = None
-        self._requests: SimpleQueue[Future[None]] = SimpleQueue()
-        # Started before polls can use up the threads of the system. A daemon: it must not keep the process.
-        threading.Thread(target=self._run, name=name, daemon=True).start()
+        self._next_run: Future[None] | None = None
+        self._runs: SimpleQueue[Future[None]] = SimpleQueue()
+        # The thread starts now, because polls may later use up the threads that the system allows.
+        # It is a daemon, so that a blocked chore does not keep the process alive.
+        threading.Thread(target=self._run_forever, name=name, daemon=True).start()
 
     def request(self) -> Future[None]:
-        """Return the end of a run that begins now, or after the current one; it has the exception of the run."""
-        with self._lock:
-            if self._next is None:
-                self._next = Future()
-                self._requests.put(self._next)
-            return self._next
+        """Request a run, which begins now or after the current run.
 
-    def _run(self) -> None:
-        while request := self._requests.get():
+        Return a future that is done when the requested run ends. If the run fails, the future has its exception.
+        """
+        with self._lock:
+            if self._next_run is None:
+                self._next_run = Future()
+                self._runs.put(self._next_run)
+            return self._next_run
+
+    def _run_forever(self) -> None:
+        while True:
+            run = self._runs.get()
             with self._lock:
-                self._next = None
+                self._next_run = None
             try:
                 self._work()
-            except Exception as error:  # noqa: BLE001  # It would end the thread for good.
+            except Exception as error:  # noqa: BLE001  # The thread must survive for later requests.
                 if not isinstance(error, self._expected):
                     _log.internal_error(error, during=self._name)
-                request.set_exception(error)
+                run.set_exception(error)
             else:
-                request.set_result(None)
+                run.set_result(None)

@@ -1,12 +1,15 @@
-"""The timetable: which poll jobs are due, run, or are put off. No threads and no clock; times are monotonic seconds.
+"""The timetable: when each poll is due. It has no threads and no clock. All times are monotonic seconds.
 
-Phase: a job is due once in each interval, always at the same phase. The phases spread many jobs over the interval.
+A *poll* repeats, and each of its executions is a *run*.
 
-Backoff: a job that hangs is put off for 2, 4, 8, … intervals, but for at most ``MAX_BACKOFF_SECONDS``. The first run
+Phase: a poll is due once in each interval, always at the same offset within the interval. The offset follows from the
+name of the poll, which spreads many polls over the interval.
+
+Backoff: after runs that hung, a poll waits 2, 4, 8, … intervals, but at most ``MAX_BACKOFF_SECONDS``. The first run
 that does not hang ends the backoff.
 
-Capacity: a run that hangs keeps a thread until its timeout, so the number of threads follows the number of jobs that
-hang. ``CAPACITY`` limits it. Jobs that were put off leave ``RESERVE`` of it to the others.
+Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
+and so the number of threads. Polls in backoff cannot use the last ``RESERVE`` places.
 """
 
 from __future__ import annotations
@@ -21,173 +24,211 @@ from enum import Enum
 from nomad_exporter.base import clock
 
 MAX_BACKOFF_SECONDS = 30.0
-"""The maximum time from a run that hung to the next one, unless the job's interval is longer."""
+"""The maximum time from a run that hung to the next run, unless the interval of the poll is longer."""
 
 CAPACITY = 1024
-"""The maximum number of jobs that run at the same time, each in a thread."""
+"""The maximum number of polls that run at the same time, each in a thread."""
 
 RESERVE = 128
-"""The part of the capacity that jobs which were put off leave to the others."""
+"""The part of the capacity that is kept free for polls that are not in backoff."""
 
 RAMP_PER_SECOND = 400
-"""How many new jobs, one for each source of an agent, become due per second."""
+"""How many new polls start per second. An agent has one poll for each of its sources."""
 
 RECHECK_SECONDS = 1.0
-"""Delay before an unwanted job is checked again. It doubles up to the job's interval."""
+"""The first delay before a poll that was not wanted is checked again. The delay doubles up to the poll's interval."""
+
+_MAX_DOUBLINGS = 16
+"""Keeps the power of two small for a poll that has hung for days."""
 
 
 class PollOutcome(Enum):
-    """The outcome of one run of a poll job. A run has hung if a poll occupied a thread for long and then failed."""
+    """How one run of a poll has ended."""
 
     COMPLETED = "completed"
+    """The run succeeded, or failed quickly."""
     HUNG = "hung"
+    """The run occupied its thread for a long time, and then failed."""
 
 
 @dataclass(frozen=True, slots=True)
 class ScheduledPoll:
-    """A job that runs every ``interval`` seconds, unless ``is_wanted`` returns False when it is due."""
+    """A poll that runs every ``interval`` seconds. Two polls are equal if name, interval and target are equal."""
 
     name: str
     interval: float
     action: Callable[[float], PollOutcome] = field(compare=False)
-    """Receives the seconds since the job was due."""
+    """Performs one run. Its argument is the seconds since the poll was due."""
     _: KW_ONLY
     target: Hashable = None
-    """What is polled. Jobs are equal if name, interval and target are."""
+    """What is polled. A new target ends the backoff."""
     is_wanted: Callable[[], bool] = field(compare=False, default=lambda: True)
+    """Called when the poll is due. The poll does not run while this returns False."""
 
 
 @dataclass(slots=True, eq=False)
 class TimetableEntry:
-    """The state of one job in the timetable: when it is due, and how many runs in a row have hung."""
+    """The state of one poll in the timetable."""
 
-    job: ScheduledPoll
+    poll: ScheduledPoll
     due: float
     hung_runs: int = 0
-    recheck: float = RECHECK_SECONDS
-    """The delay before the job is checked again, if it is not wanted."""
+    """How many runs in a row have hung. The poll is in backoff unless this is 0."""
+    recheck_delay: float = RECHECK_SECONDS
+    """The delay before the poll is checked again, if it is not wanted."""
     is_running: bool = False
     hastened_to: float = math.inf
-    """When the next run was asked for while this one ran."""
+    """The earliest time for the next run that was requested during the current run."""
     is_removed: bool = False
+    """Whether the entry is obsolete. It stays in its queue until it is due, because a heap cannot remove it cheaply."""
 
 
-def next_due(job: ScheduledPoll, after: float, hung_runs: int = 0) -> float:
-    """Return when ``job`` is next due after ``after``, with the backoff for ``hung_runs`` runs in a row."""
-    phase = clock.phase(job.name) * job.interval
-    max_intervals = max(1, math.floor(MAX_BACKOFF_SECONDS / job.interval))
-    intervals = min(1 << min(hung_runs, 16), max_intervals)
-    return phase + (math.floor((after - phase) / job.interval) + intervals) * job.interval
+def next_due(poll: ScheduledPoll, after: float, hung_runs: int = 0) -> float:
+    """Return the first time later than ``after`` at which ``poll`` is due, with the backoff for ``hung_runs``."""
+    offset = clock.phase(poll.name) * poll.interval
+    elapsed_intervals = math.floor((after - offset) / poll.interval)
+    max_intervals = max(1, math.floor(MAX_BACKOFF_SECONDS / poll.interval))
+    intervals_to_wait = min(1 << min(hung_runs, _MAX_DOUBLINGS), max_intervals)
+    return offset + (elapsed_intervals + intervals_to_wait) * poll.interval
 
 
 class Timetable:
-    """When each job is due. Not safe for threads: the schedule has a lock."""
+    """When each poll is due. Not safe for threads, so the schedule guards it with a lock."""
 
     def __init__(self, capacity: int = CAPACITY, reserve: int = RESERVE) -> None:
-        self._jobs: dict[str, TimetableEntry] = {}
-        self._prompt, self._put_off = _Queue(), _Queue()
-        self._limits = ((self._prompt, capacity), (self._put_off, capacity - reserve))
+        self._capacity = capacity
+        self._reserve = reserve
+        self._entries: dict[str, TimetableEntry] = {}
+        self._regular = _Queue()
+        self._in_backoff = _Queue()
         self._running = 0
 
-    def replace(self, jobs: Iterable[ScheduledPoll], now: float) -> None:
-        """Replace the jobs. A job that is the same continues unchanged, backoff included.
+    def replace(self, polls: Iterable[ScheduledPoll], now: float) -> None:
+        """Replace all polls.
 
-        A changed job is due at its own phase, and no later than before. Of the new jobs, ``RAMP_PER_SECOND`` become
-        due per second, the first one at once.
+        - A poll that has not changed keeps its due time and its backoff.
+        - A changed poll is due at its own phase, but no later than before.
+        - The first new poll is due at once, and the other new polls follow at ``RAMP_PER_SECOND``.
         """
-        before, self._jobs = self._jobs, {}
-        dues = (now + number / RAMP_PER_SECOND for number in itertools.count())
-        for job in jobs:
-            old = before.get(job.name)
-            if old and (old.job is job or old.job == job):
-                self._jobs[job.name] = before.pop(job.name)
+        old_entries = self._entries
+        self._entries = {}
+        new_polls = 0
+        for poll in polls:
+            old = old_entries.get(poll.name)
+            if old is None:
+                self._add(TimetableEntry(poll, due=now + new_polls / RAMP_PER_SECOND))
+                new_polls += 1
+            elif old.poll is poll or old.poll == poll:  # The test for identity is faster, and usually true.
+                self._entries[poll.name] = old_entries.pop(poll.name)
             else:
-                self._add(_changed(old, job, now) if old else TimetableEntry(job, next(dues)))
-        for scheduled in before.values():
-            scheduled.is_removed = True
+                self._add(_entry_after_change(old, poll, now))
+        for obsolete in old_entries.values():
+            obsolete.is_removed = True
 
     def hasten(self, name: str, due: float, ends_backoff: bool = False) -> None:
-        """Let the job ``name`` run at ``due`` if it is due later, or after its current run if that ends later.
+        """Make the poll ``name`` due at ``due``, unless it is due earlier. A running poll first ends its run.
 
-        A job that was put off because it hung stays put off, unless ``ends_backoff`` is set.
+        A poll in backoff is hastened only if ``ends_backoff`` is set.
         """
-        scheduled = self._jobs.get(name)
-        if scheduled is None:
+        entry = self._entries.get(name)
+        if entry is None:
             return
-        if scheduled.is_running:
-            scheduled.hastened_to = min(scheduled.hastened_to, due)
-        elif due < scheduled.due and (ends_backoff or not scheduled.hung_runs):
-            scheduled.is_removed = True
-            self._add(TimetableEntry(scheduled.job, due))
+        if entry.is_running:
+            entry.hastened_to = min(entry.hastened_to, due)
+        elif due < entry.due and (ends_backoff or not entry.hung_runs):
+            entry.is_removed = True
+            self._add(TimetableEntry(entry.poll, due))
 
     def take(self, now: float) -> list[TimetableEntry]:
-        """Return the jobs that are to run now; each of them runs until ``end``."""
-        taken = []
-        for queue, limit in self._limits:
-            while self._running < limit and (scheduled := queue.pop_wanted(now)):
-                scheduled.is_running = True
-                self._running += 1
-                taken.append(scheduled)
-        return taken
+        """Return the polls to run now. Each counts as running until it is passed to ``end``."""
+        regular = self._take_from(self._regular, now, limit=self._capacity)
+        in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
+        return regular + in_backoff
 
-    def end(self, scheduled: TimetableEntry, outcome: PollOutcome, now: float) -> int:
-        """Record the end of a run; return how many intervals the job has skipped because it ran late or for long."""
-        skipped = max(0, int((now - scheduled.due) / scheduled.job.interval))
+    def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
+        """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
+        skipped = max(0, int((now - entry.due) / entry.poll.interval))
         self._running -= 1
-        scheduled.is_running = False
-        scheduled.hung_runs = scheduled.hung_runs + 1 if outcome is PollOutcome.HUNG else 0
-        scheduled.due = next_due(scheduled.job, now, scheduled.hung_runs)
-        if not scheduled.hung_runs:
-            scheduled.due = min(scheduled.due, max(scheduled.hastened_to, now))
-        scheduled.hastened_to = math.inf
-        if not scheduled.is_removed:
-            self._push(scheduled)
+        entry.is_running = False
+        if outcome is PollOutcome.HUNG:
+            entry.hung_runs += 1
+            entry.due = next_due(entry.poll, now, entry.hung_runs)
+        else:
+            entry.hung_runs = 0
+            hastened_to = max(entry.hastened_to, now)
+            entry.due = min(next_due(entry.poll, now), hastened_to)
+        entry.hastened_to = math.inf
+        if not entry.is_removed:
+            self._enqueue(entry)
         return skipped
 
     def next_due(self) -> float:
-        """Return when the next job is due, infinite if all jobs run; it may be put off or removed by then."""
-        return min(self._prompt.next_due(), self._put_off.next_due())
+        """Return when the next poll is due, or infinity if all polls are running.
 
-    def _add(self, scheduled: TimetableEntry) -> None:
-        self._jobs[scheduled.job.name] = scheduled
-        self._push(scheduled)
+        That poll may turn out to be unwanted or removed.
+        """
+        return min(self._regular.next_due(), self._in_backoff.next_due())
 
-    def _push(self, scheduled: TimetableEntry) -> None:
-        (self._put_off if scheduled.hung_runs else self._prompt).push(scheduled)
+    def _take_from(self, queue: _Queue, now: float, limit: int) -> list[TimetableEntry]:
+        """Take due polls from ``queue`` while fewer than ``limit`` polls are running."""
+        taken = []
+        while self._running < limit:
+            entry = queue.pop_wanted(now)
+            if entry is None:
+                break
+            entry.is_running = True
+            self._running += 1
+            taken.append(entry)
+        return taken
+
+    def _add(self, entry: TimetableEntry) -> None:
+        self._entries[entry.poll.name] = entry
+        self._enqueue(entry)
+
+    def _enqueue(self, entry: TimetableEntry) -> None:
+        if entry.hung_runs:
+            self._in_backoff.push(entry)
+        else:
+            self._regular.push(entry)
 
 
-def _changed(old: TimetableEntry, job: ScheduledPoll, now: float) -> TimetableEntry:
-    """Return the state of a job whose interval or target has changed; a run of the old one goes on beside it."""
-    hung_runs = old.hung_runs if old.job.target == job.target else 0
-    due = next_due(job, now, hung_runs)
-    return TimetableEntry(job, due if old.is_running else min(old.due, due), hung_runs)
+def _entry_after_change(old: TimetableEntry, poll: ScheduledPoll, now: float) -> TimetableEntry:
+    """Return the entry for a poll whose interval or target has changed. It does not wait for a run of the old poll."""
+    hung_runs = old.hung_runs if old.poll.target == poll.target else 0
+    due = next_due(poll, now, hung_runs)
+    if not old.is_running:
+        due = min(old.due, due)
+    return TimetableEntry(poll, due, hung_runs)
 
 
 class _Queue:
-    """Jobs by the time when they are due."""
+    """Entries in the order in which they are due."""
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, int, TimetableEntry]] = []
-        self._numbers = itertools.count()
+        self._sequence = itertools.count()
 
-    def push(self, scheduled: TimetableEntry) -> None:
-        # The number decides between jobs that are due at the same time.
-        heapq.heappush(self._heap, (scheduled.due, next(self._numbers), scheduled))
+    def push(self, entry: TimetableEntry) -> None:
+        # The sequence number orders entries that are due at the same time.
+        heapq.heappush(self._heap, (entry.due, next(self._sequence), entry))
 
     def pop_wanted(self, now: float) -> TimetableEntry | None:
-        """Return the next job that is due by ``now`` and wanted; None if there is none."""
+        """Remove and return the first entry that is due and wanted, or return None. Postpone unwanted entries."""
         while self.next_due() <= now:
-            _, _, scheduled = heapq.heappop(self._heap)
-            if scheduled.is_removed:
+            _, _, entry = heapq.heappop(self._heap)
+            if entry.is_removed:
                 continue
-            if scheduled.job.is_wanted():
-                scheduled.recheck = RECHECK_SECONDS
-                return scheduled
-            scheduled.due = now + min(scheduled.recheck, scheduled.job.interval)
-            scheduled.recheck *= 2
-            self.push(scheduled)
+            if entry.poll.is_wanted():
+                entry.recheck_delay = RECHECK_SECONDS
+                return entry
+            entry.due = now + min(entry.recheck_delay, entry.poll.interval)
+            entry.recheck_delay *= 2
+            self.push(entry)
         return None
 
     def next_due(self) -> float:
-        """Return when the first job is due; infinite if there is none."""
-        return self._heap[0][0] if self._heap else math.inf
+        """Return when the first entry is due, or infinity if the queue is empty."""
+        if not self._heap:
+            return math.inf
+        due, _, _ = self._heap[0]
+        return due

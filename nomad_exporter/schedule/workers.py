@@ -1,7 +1,8 @@
-"""Worker threads: the one with the slot computes, while any number wait for their agents.
+"""Worker threads, of which one computes at a time while any number wait for their agents.
 
-Python computes in one thread at a time. If hundreds want to, each asks for the interpreter every 5 ms, and nothing
-proceeds; a shorter ``sys.setswitchinterval`` makes that worse. A second slot would only delay scrapes.
+Python runs one thread at a time. If hundreds of threads are ready, each asks for the interpreter lock every 5 ms, and
+none makes progress. A shorter ``sys.setswitchinterval`` makes that worse. So a worker must hold the single *slot* to
+compute, and gives the slot up while it waits for the network. A second slot would only delay scrapes.
 """
 
 from __future__ import annotations
@@ -14,116 +15,125 @@ from contextlib import contextmanager
 from queue import SimpleQueue
 
 SPARE_THREADS = 32
-"""How many threads are kept for further calls; the others end."""
+"""How many idle threads are kept for later calls. Further idle threads end."""
 
 Call = Callable[[], object]
 
+_Inbox = SimpleQueue[Call | None]
+"""Where an idle thread waits for its next call. None tells the thread to end."""
+
 
 class Workers:
-    """Runs calls in the order of ``submit``, each in a thread. A call must not raise.
+    """Runs calls in threads, in the order in which they were submitted. A call must not raise.
 
-    The number of threads has no limit here: the caller limits the number of calls that wait at the same time. While the
-    operating system refuses another thread, which ``is_refused`` shows, a call waits for a thread that is free.
+    This class does not limit the number of threads, so the caller must limit the number of unfinished calls. If the
+    operating system refuses another thread, a call waits until a thread is idle.
     """
 
     def __init__(self, name: str) -> None:
+        self.is_out_of_threads = False
+        """Whether the operating system refused the latest attempt to start a thread."""
         self._name = name
         self._lock = threading.Lock()
-        self._is_free = True
-        self._calls: deque[Call] = deque()
-        self._returning: deque[SimpleQueue[None]] = deque()
-        self._idle: list[SimpleQueue[Call | None]] = []
-        self._threads: set[threading.Thread] = set()
+        self._is_slot_free = True
         self._is_stopped = False
-        self.is_refused = False
+        self._new_calls: deque[Call] = deque()
+        self._resuming: deque[SimpleQueue[None]] = deque()  # Threads that have their response and need the slot again.
+        self._idle: list[_Inbox] = []
+        self._threads: set[threading.Thread] = set()
 
     def submit(self, *calls: Call) -> None:
-        """Run each call in a thread; do nothing after ``stop``."""
+        """Run each call in a thread. Do nothing after ``stop``."""
         with self._lock:
             if not self._is_stopped:
-                self._calls.extend(calls)
+                self._new_calls.extend(calls)
                 self._pass_slot()
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
-        """Leave the slot to other calls while the block waits for an agent."""
+        """Give the slot to other calls while the block waits for an agent."""
         with self._lock:
-            self._is_free = True
+            self._is_slot_free = True
             self._pass_slot()
         try:
             yield
         finally:
             self._take_slot()
 
-    def _take_slot(self) -> None:
-        """Wait for the slot; calls get it in the order in which their agents responded."""
-        with self._lock:
-            if self._is_free:
-                self._is_free = False
-                return
-            slot: SimpleQueue[None] = SimpleQueue()
-            self._returning.append(slot)
-        slot.get()
-
     def stop(self) -> None:
-        """Start no more calls; running calls go on."""
+        """Start no more calls. Running calls go on."""
         with self._lock:
             self._is_stopped = True
-            self._calls.clear()
+            self._new_calls.clear()
             while self._idle:
-                self._idle.pop().put(None)
+                self._end_idle_thread()
 
     def join(self, seconds: float) -> bool:
-        """Wait at most ``seconds`` for the end of all threads, after ``stop``; return whether all have ended."""
+        """After ``stop``, wait at most ``seconds`` for the threads. Return whether all of them have ended."""
         deadline = time.monotonic() + seconds
         with self._lock:
-            threads = [*self._threads]
+            threads = list(self._threads)
         for thread in threads:
             thread.join(max(0.0, deadline - time.monotonic()))
         return not any(thread.is_alive() for thread in threads)
 
-    # The lock is held.
+    def _take_slot(self) -> None:
+        """Wait for the slot. Threads get it in the order in which their agents responded."""
+        with self._lock:
+            if self._is_slot_free:
+                self._is_slot_free = False
+                return
+            wake_up: SimpleQueue[None] = SimpleQueue()
+            self._resuming.append(wake_up)
+        wake_up.get()
 
     def _pass_slot(self) -> None:
-        """Pass a free slot to a call that has waited, or else to a new call."""
-        if not self._is_free:
+        """Give a free slot to a resuming thread or, if there is none, to a new call. The caller holds the lock."""
+        if not self._is_slot_free:
             return
-        if self._returning:
-            self._is_free = False
-            self._returning.popleft().put(None)
-        elif self._calls and (self._idle or self._start_thread()):
-            self._is_free = False
-            self._idle.pop().put(self._calls.popleft())
+        if self._resuming:
+            self._is_slot_free = False
+            self._resuming.popleft().put(None)
+            return
+        if self._new_calls and not self._idle:
+            self._start_idle_thread()
+        if self._new_calls and self._idle:
+            self._is_slot_free = False
+            inbox = self._idle.pop()  # The thread that became idle last.
+            inbox.put(self._new_calls.popleft())
 
-    def _start_thread(self) -> bool:
-        """Start a thread, which is idle at first; return False if the operating system refuses it."""
-        inbox: SimpleQueue[Call | None] = SimpleQueue()
-        # Daemons: a call that never ends must not keep the process.
-        thread = threading.Thread(target=self._run, args=(inbox,), name=self._name, daemon=True)
+    def _start_idle_thread(self) -> None:
+        """Add an idle thread, unless the operating system refuses it. The caller holds the lock."""
+        inbox: _Inbox = SimpleQueue()
+        # A daemon, so that a call that never ends does not keep the process alive.
+        thread = threading.Thread(target=self._run_calls, args=(inbox,), name=self._name, daemon=True)
         try:
             thread.start()
         except RuntimeError:
-            self.is_refused = True
-            return False
-        self.is_refused = False
+            self.is_out_of_threads = True
+            return
+        self.is_out_of_threads = False
         self._threads.add(thread)
         self._idle.append(inbox)
-        return True
 
-    # The threads.
+    def _end_idle_thread(self) -> None:
+        """Tell one idle thread to end. The caller holds the lock."""
+        self._idle.pop().put(None)
 
-    def _run(self, inbox: SimpleQueue[Call | None]) -> None:
+    def _run_calls(self, inbox: _Inbox) -> None:
+        """Run the calls that arrive in ``inbox``. This is the main function of each thread."""
         while call := inbox.get():
             call()
-            self._end_call(inbox)
+            self._become_idle(inbox)
         with self._lock:
             self._threads.discard(threading.current_thread())
 
-    def _end_call(self, inbox: SimpleQueue[Call | None]) -> None:
-        """Free the slot of a call that has ended. The thread is idle, or ends if there are enough idle ones."""
+    def _become_idle(self, inbox: _Inbox) -> None:
+        """Free the slot after a call, and offer this thread for the next call. End a thread if too many are idle."""
         with self._lock:
-            self._is_free = True
+            self._is_slot_free = True
             self._idle.append(inbox)
-            self._pass_slot()  # The thread that became idle last is the first to be used again.
-            if self._idle and (self._is_stopped or len(self._idle) > SPARE_THREADS):
-                self._idle.pop().put(None)
+            self._pass_slot()
+            spare_threads = 0 if self._is_stopped else SPARE_THREADS
+            if len(self._idle) > spare_threads:
+                self._end_idle_thread()

@@ -55,7 +55,7 @@ def go_on(clock, runner):
 
 @pytest.mark.parametrize("step", [HOUR, -HOUR, 365 * 24 * HOUR, 1.5, -1.5])
 def test_polls_and_chores_continue_after_a_step(clock, runner, go_on, step):
-    with recorded_log("nomad_exporter.schedule.schedule") as records:
+    with recorded_log("nomad_exporter.schedule.scheduler") as records:
         clock.step = step
         go_on()
 

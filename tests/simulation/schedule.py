@@ -52,9 +52,9 @@ class SimulatedChore:
 
 
 class SimulatedSchedule:
-    """Stands in for ``Schedule``. An exception of a job ends the history.
+    """Stands in for ``Schedule``. An exception of a poll ends the history.
 
-    The phase of a job follows from its name. Each job gets another name here, made from ``chance``, so that the order
+    The phase of a poll follows from its name. Each poll gets another name here, made from ``chance``, so that the order
     of the polls differs between histories and is the same in each run of one history.
     """
 
@@ -63,24 +63,24 @@ class SimulatedSchedule:
         loop: Loop,
         chance: int,
         *,
-        jobs: Iterable[ScheduledPoll],
+        polls: Iterable[ScheduledPoll],
         timetable: Timetable,
         on_activity: Callable[[Instant], None],
         **unused: object,
     ) -> None:
         self._loop = loop
         self._chance = chance
-        self._first_jobs = jobs
+        self._first_polls = polls
         self._timetable = timetable
         self._on_activity = on_activity
         self._aliases: dict[str, str] = {}
         self._next_beat = math.inf
 
     def start(self) -> None:
-        self.replace(self._first_jobs)
+        self.replace(self._first_polls)
 
-    def replace(self, jobs: Iterable[ScheduledPoll]) -> None:
-        renamed = [replace(job, name=self._alias(job.name)) for job in jobs]
+    def replace(self, polls: Iterable[ScheduledPoll]) -> None:
+        renamed = [replace(poll, name=self._alias(poll.name)) for poll in polls]
         self._timetable.replace(renamed, self._loop.now)
         self._plan_beat()
 
@@ -120,7 +120,7 @@ class SimulatedSchedule:
 
     def _work(self, scheduled: TimetableEntry) -> None:
         self._on_activity(self._loop.clock())
-        outcome = scheduled.job.action(max(0.0, self._loop.now - scheduled.due))
+        outcome = scheduled.poll.action(max(0.0, self._loop.now - scheduled.due))
         self._on_activity(self._loop.clock())
         self._timetable.end(scheduled, outcome, self._loop.now)
         self._plan_beat()

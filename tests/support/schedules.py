@@ -40,9 +40,9 @@ class ScheduleRunner:
         self.workers = Workers("poll")
         self._schedules: list[Schedule] = []
 
-    def start(self, *jobs: ScheduledPoll, at: Clock = clock.now, timetable: Timetable | None = None) -> Schedule:
+    def start(self, *polls: ScheduledPoll, at: Clock = clock.now, timetable: Timetable | None = None) -> Schedule:
         schedule = Schedule(
-            jobs=jobs,
+            polls=polls,
             clock=at,
             timetable=timetable or Timetable(),
             workers=self.workers,

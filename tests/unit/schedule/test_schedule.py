@@ -1,4 +1,4 @@
-"""The schedule: a beat that starts the jobs which are due, despite jobs that fail or hang."""
+"""The schedule: a beat that starts the polls which are due, despite polls that fail or hang."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from nomad_exporter.schedule import schedule as module
+from nomad_exporter.schedule import scheduler
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 from tests.support.schedules import Calls, RecordingHandler, ScheduleRunner
 from tests.support.waiting import PATIENCE, eventually
@@ -26,10 +26,10 @@ def fail(_: float) -> None:
     raise ZeroDivisionError("what an agent sent")
 
 
-def new_job(
+def new_poll(
     name: str = "s1 health", interval: float = 5.0, action: Callable[[float], object] = nothing
 ) -> ScheduledPoll:
-    """Return a job that calls ``action`` and never counts as hung."""
+    """Return a poll that calls ``action`` and never counts as hung."""
 
     def run(lateness: float) -> PollOutcome:
         action(lateness)
@@ -43,7 +43,7 @@ def records() -> Iterator[list[logging.LogRecord]]:
     """Yield the records that the schedule and apscheduler log, from level warning."""
     handler = RecordingHandler()
     handler.setLevel(logging.WARNING)
-    loggers = [logging.getLogger(name) for name in ("nomad_exporter.schedule.schedule", "apscheduler")]
+    loggers = [logging.getLogger(name) for name in ("nomad_exporter.schedule", "apscheduler")]
     for logger in loggers:
         logger.addHandler(handler)
     yield handler.records
@@ -51,12 +51,12 @@ def records() -> Iterator[list[logging.LogRecord]]:
         logger.removeHandler(handler)
 
 
-# Jobs.
+# Polls.
 
 
-def test_job_runs_repeatedly(runner: ScheduleRunner) -> None:
+def test_poll_runs_repeatedly(runner: ScheduleRunner) -> None:
     calls = Calls()
-    runner.start(new_job(interval=0.02, action=calls))
+    runner.start(new_poll(interval=0.02, action=calls))
 
     assert calls.wait_for(5)
 
@@ -69,13 +69,13 @@ def test_first_run_is_not_late(runner: ScheduleRunner) -> None:
         lateness.append(late)
         calls()
 
-    runner.start(new_job(interval=HOUR, action=action))
+    runner.start(new_poll(interval=HOUR, action=action))
 
     assert calls.wait_for(1)
     assert 0.0 <= lateness[0] < PATIENCE
 
 
-def test_jobs_of_several_agents_run_concurrently(runner: ScheduleRunner) -> None:
+def test_polls_of_several_agents_run_concurrently(runner: ScheduleRunner) -> None:
     together = threading.Barrier(2)
     met = Calls()
 
@@ -84,33 +84,33 @@ def test_jobs_of_several_agents_run_concurrently(runner: ScheduleRunner) -> None
             together.wait(PATIENCE)
         met()
 
-    runner.start(new_job("s1", HOUR, action), new_job("s2", HOUR, action))
+    runner.start(new_poll("s1", HOUR, action), new_poll("s2", HOUR, action))
 
     assert met.wait_for(2)
 
 
-def test_hundred_hanging_jobs_delay_no_other_job(runner: ScheduleRunner) -> None:
+def test_hundred_hanging_polls_delay_no_other_poll(runner: ScheduleRunner) -> None:
     calls, hanging = Calls(), Calls()
 
     def hang(late: float) -> None:
         hanging()
         runner.hang(late)
 
-    schedule = runner.start(*(new_job(f"s{number}", HOUR, hang) for number in range(100)))
+    schedule = runner.start(*(new_poll(f"s{number}", HOUR, hang) for number in range(100)))
     assert hanging.wait_for(100)
-    schedule.replace([new_job("s100", 0.02, calls)])
+    schedule.replace([new_poll("s100", 0.02, calls)])
 
     assert calls.wait_for(3)
 
 
-def test_running_job_is_not_started_twice(runner: ScheduleRunner) -> None:
+def test_running_poll_is_not_started_twice(runner: ScheduleRunner) -> None:
     started, others = Calls(), Calls()
 
     def action(late: float) -> None:
         started()
         runner.hang(late)
 
-    runner.start(new_job("s1", 0.02, action), new_job("s2", 0.02, others))
+    runner.start(new_poll("s1", 0.02, action), new_poll("s2", 0.02, others))
     assert others.wait_for(5)
 
     assert started.number == 1
@@ -123,7 +123,7 @@ def test_skipped_intervals_are_reported_after_the_run(runner: ScheduleRunner) ->
         started()
         runner.hang(late)
 
-    runner.start(new_job("s1", 0.02, action), new_job("s2", 0.05, others))
+    runner.start(new_poll("s1", 0.02, action), new_poll("s2", 0.05, others))
     assert others.wait_for(3)
     skips = runner.skips.number
     runner.release.set()
@@ -132,17 +132,17 @@ def test_skipped_intervals_are_reported_after_the_run(runner: ScheduleRunner) ->
     assert runner.skips.number > skips
 
 
-def test_job_in_time_is_not_skipped(runner: ScheduleRunner) -> None:
+def test_poll_in_time_is_not_skipped(runner: ScheduleRunner) -> None:
     calls = Calls()
-    runner.start(new_job(interval=0.5, action=calls))
+    runner.start(new_poll(interval=0.5, action=calls))
 
     assert calls.wait_for(3)
     assert runner.skips.number == 0
 
 
-def test_failed_job_is_logged_without_exception_text(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
+def test_failed_poll_is_logged_without_exception_text(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
     calls = Calls()
-    runner.start(new_job("s1 self", HOUR, fail), new_job("s2 self", 0.02, calls))
+    runner.start(new_poll("s1 self", HOUR, fail), new_poll("s2 self", 0.02, calls))
     assert calls.wait_for(3)
     runner.stop()
 
@@ -156,24 +156,24 @@ def test_failed_job_is_logged_without_exception_text(runner: ScheduleRunner, rec
     assert "what an agent sent" not in str(record.__dict__)
 
 
-def test_failed_job_runs_again(runner: ScheduleRunner) -> None:
+def test_failed_poll_runs_again(runner: ScheduleRunner) -> None:
     calls = Calls()
 
     def action(late: float) -> None:
         calls()
         fail(late)
 
-    runner.start(new_job(interval=0.02, action=action))
+    runner.start(new_poll(interval=0.02, action=action))
 
     assert calls.wait_for(3)
 
 
-def test_added_job_runs_and_removed_job_does_not(runner: ScheduleRunner) -> None:
+def test_added_poll_runs_and_removed_poll_does_not(runner: ScheduleRunner) -> None:
     old, new = Calls(), Calls()
-    schedule = runner.start(new_job("s1", 0.02, old))
+    schedule = runner.start(new_poll("s1", 0.02, old))
     assert old.wait_for(2)
 
-    schedule.replace([new_job("s2", 0.02, new)])
+    schedule.replace([new_poll("s2", 0.02, new)])
     assert new.wait_for(2)
     runs = old.number
     assert new.wait_for(5)
@@ -181,18 +181,18 @@ def test_added_job_runs_and_removed_job_does_not(runner: ScheduleRunner) -> None
     assert old.number == runs
 
 
-def test_added_job_ends_the_rest(runner, monkeypatch):
-    monkeypatch.setattr(module, "MAX_REST_SECONDS", HOUR)
+def test_added_poll_ends_the_rest(runner, monkeypatch):
+    monkeypatch.setattr(scheduler, "MAX_REST_SECONDS", HOUR)
     old, new = Calls(), Calls()
-    schedule = runner.start(new_job("s1", HOUR, old))
+    schedule = runner.start(new_poll("s1", HOUR, old))
     assert old.wait_for(1)
 
-    schedule.replace([new_job("s2", HOUR, new)])
+    schedule.replace([new_poll("s2", HOUR, new)])
 
     assert new.wait_for(1)
 
 
-def test_removing_a_running_job_logs_no_error(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
+def test_removing_a_running_poll_logs_no_error(runner: ScheduleRunner, records: list[logging.LogRecord]) -> None:
     started, ended, others = Calls(), Calls(), Calls()
 
     def action(late: float) -> None:
@@ -200,9 +200,9 @@ def test_removing_a_running_job_logs_no_error(runner: ScheduleRunner, records: l
         runner.hang(late)
         ended()
 
-    schedule = runner.start(new_job("s1", 0.05, action))
+    schedule = runner.start(new_poll("s1", 0.05, action))
     assert started.wait_for(1)
-    schedule.replace([new_job("s2", 0.02, others)])
+    schedule.replace([new_poll("s2", 0.02, others)])
     runner.release.set()
 
     assert ended.wait_for(1)
@@ -212,10 +212,10 @@ def test_removing_a_running_job_logs_no_error(runner: ScheduleRunner, records: l
 
 def test_refused_threads_are_logged_once(runner, records):
     calls = Calls()
-    runner.start(new_job(interval=0.02, action=calls))
+    runner.start(new_poll(interval=0.02, action=calls))
     assert calls.wait_for(1)
 
-    runner.workers.is_refused = True
+    runner.workers.is_out_of_threads = True
     runs = calls.number
     eventually(lambda: calls.number > runs + 3)
 
@@ -226,19 +226,19 @@ def test_refused_threads_are_logged_once(runner, records):
 
 
 def test_activity_is_the_start_and_the_end_of_a_run(runner: ScheduleRunner) -> None:
-    runner.start(new_job(interval=HOUR))
+    runner.start(new_poll(interval=HOUR))
 
     assert runner.activity.wait_for(2)
 
 
-def test_running_job_is_activity_at_its_start_only(runner: ScheduleRunner) -> None:
+def test_running_poll_is_activity_at_its_start_only(runner: ScheduleRunner) -> None:
     started = Calls()
 
     def action(late: float) -> None:
         started()
         runner.hang(late)
 
-    runner.start(new_job(interval=HOUR, action=action))
+    runner.start(new_poll(interval=HOUR, action=action))
     assert started.wait_for(1)
 
     assert runner.activity.number == 1
@@ -271,7 +271,7 @@ def test_hastened_chore_runs_at_the_earlier_time(runner, interval, hastened):
 def test_stop_leaves_no_threads(runner: ScheduleRunner) -> None:
     before = {*threading.enumerate()}
     calls = Calls()
-    schedule = runner.start(new_job(interval=0.02, action=calls))
+    schedule = runner.start(new_poll(interval=0.02, action=calls))
     assert calls.wait_for(2)
 
     schedule.stop()
@@ -280,7 +280,7 @@ def test_stop_leaves_no_threads(runner: ScheduleRunner) -> None:
     assert {*threading.enumerate()} == before
 
 
-def test_join_waits_for_running_job(runner: ScheduleRunner) -> None:
+def test_join_waits_for_running_poll(runner: ScheduleRunner) -> None:
     started, done = Calls(), Calls()
 
     def action(late: float) -> None:
@@ -288,7 +288,7 @@ def test_join_waits_for_running_job(runner: ScheduleRunner) -> None:
         runner.hang(late)
         done()
 
-    schedule = runner.start(new_job(interval=HOUR, action=action))
+    schedule = runner.start(new_poll(interval=HOUR, action=action))
     assert started.wait_for(1)
 
     schedule.stop()

@@ -1,4 +1,4 @@
-"""The timetable: when jobs are due, what may run, and what is put off; by times alone, without threads."""
+"""The timetable: when polls are due, what may run, and what is put off; by times alone, without threads."""
 
 from __future__ import annotations
 
@@ -28,22 +28,22 @@ START = 5000.0
 HOUR = 3600.0
 
 
-def new_job(
+def new_poll(
     name: str = "s1 health", interval: float = 5.0, target: str = "", is_wanted: Callable[[], bool] = lambda: True
 ) -> ScheduledPoll:
     return ScheduledPoll(name, interval, lambda _: COMPLETED, target=target, is_wanted=is_wanted)
 
 
-def new_jobs(names: Iterable[object], interval: float = 5.0) -> list[ScheduledPoll]:
-    return [new_job(f"s{name}", interval) for name in names]
+def new_polls(names: Iterable[object], interval: float = 5.0) -> list[ScheduledPoll]:
+    return [new_poll(f"s{name}", interval) for name in names]
 
 
 class Simulation:
-    """A timetable whose jobs run for a time that depends on their names; ``runs`` are the times of their runs."""
+    """A timetable whose polls run for a time that depends on their names; ``runs`` are the times of their runs."""
 
     def __init__(
         self,
-        jobs: Iterable[ScheduledPoll],
+        polls: Iterable[ScheduledPoll],
         outcome: Callable[[str], tuple[float, PollOutcome]] = lambda _: (0.01, COMPLETED),
         timetable: Timetable | None = None,
     ) -> None:
@@ -52,7 +52,7 @@ class Simulation:
         self.late: dict[str, float] = {}
         self.max_running = 0
         self._ends: list[tuple[float, int, TimetableEntry]] = []
-        self.timetable.replace(jobs, self.now)
+        self.timetable.replace(polls, self.now)
 
     def run(self, seconds: float, beat: float = 0.05) -> Simulation:
         """Let this time pass, with a beat of ``beat`` seconds."""
@@ -64,7 +64,7 @@ class Simulation:
 
     def _start_runs(self) -> None:
         for scheduled in self.timetable.take(self.now):
-            name = scheduled.job.name
+            name = scheduled.poll.name
             self.runs.setdefault(name, []).append(self.now)
             self.late[name] = max(self.late.get(name, 0.0), self.now - scheduled.due)
             heapq.heappush(self._ends, (self.now + self.outcome(name)[0], id(scheduled), scheduled))
@@ -73,14 +73,14 @@ class Simulation:
     def _end_runs(self) -> None:
         while self._ends and self._ends[0][0] <= self.now:
             _, _, scheduled = heapq.heappop(self._ends)
-            self.timetable.end(scheduled, self.outcome(scheduled.job.name)[1], self.now)
+            self.timetable.end(scheduled, self.outcome(scheduled.poll.name)[1], self.now)
 
     def gaps(self, name: str) -> list[float]:
-        """Return the times between the runs of a job."""
+        """Return the times between the runs of a poll."""
         return [round(later - earlier, 2) for earlier, later in pairwise(self.runs[name])]
 
 
-# When a job is due.
+# When a poll is due.
 
 
 @given(
@@ -88,40 +88,40 @@ class Simulation:
     interval=st.floats(min_value=0.01, max_value=86400),
     after=st.floats(min_value=0, max_value=1e8),
 )
-def test_job_is_due_within_its_interval(name: str, interval: float, after: float) -> None:
-    wait = next_due(new_job(name, interval), after) - after
+def test_poll_is_due_within_its_interval(name: str, interval: float, after: float) -> None:
+    wait = next_due(new_poll(name, interval), after) - after
 
     assert -1e-6 <= wait <= interval + 1e-6
 
 
 @given(name=st.text(min_size=1), afters=st.lists(st.floats(min_value=0, max_value=1e8), min_size=2, max_size=2))
-def test_job_is_always_due_at_the_same_phase(name: str, afters: list[float]) -> None:
-    first, second = (next_due(new_job(name, 15.0), after) / 15.0 for after in afters)
+def test_poll_is_always_due_at_the_same_phase(name: str, afters: list[float]) -> None:
+    first, second = (next_due(new_poll(name, 15.0), after) / 15.0 for after in afters)
 
     assert first - second == pytest.approx(round(first - second), abs=1e-6)
 
 
 def test_next_run_is_one_interval_later() -> None:
-    due = next_due(new_job(), START)
+    due = next_due(new_poll(), START)
 
-    assert next_due(new_job(), due + 0.001) == pytest.approx(due + 5.0)
+    assert next_due(new_poll(), due + 0.001) == pytest.approx(due + 5.0)
 
 
 def test_many_agents_are_spread_evenly() -> None:
-    jobs = (new_job(f"10.0.0.{number}:4646 health", 10.0) for number in range(1000))
-    phases = Counter(int(next_due(job, 0.0)) for job in jobs)
+    polls = (new_poll(f"10.0.0.{number}:4646 health", 10.0) for number in range(1000))
+    phases = Counter(int(next_due(poll, 0.0)) for poll in polls)
 
     assert len(phases) == 10
     assert all(70 <= number <= 130 for number in phases.values())
 
 
-def test_two_jobs_of_an_agent_have_different_phases() -> None:
-    assert next_due(new_job("s1 health", 15.0), 0.0) != next_due(new_job("s1 self", 15.0), 0.0)
+def test_two_polls_of_an_agent_have_different_phases() -> None:
+    assert next_due(new_poll("s1 health", 15.0), 0.0) != next_due(new_poll("s1 self", 15.0), 0.0)
 
 
-def test_hastened_job_runs_once_more_and_keeps_its_phase() -> None:
-    simulation = Simulation([new_job("a", 15.0)]).run(20)
-    now, usual = simulation.now, next_due(new_job("a", 15.0), simulation.now)
+def test_hastened_poll_runs_once_more_and_keeps_its_phase() -> None:
+    simulation = Simulation([new_poll("a", 15.0)]).run(20)
+    now, usual = simulation.now, next_due(new_poll("a", 15.0), simulation.now)
     simulation.timetable.hasten("a", now + 1.0)
     simulation.timetable.hasten("a", now + 2.0)
     simulation.run(usual - now + 0.5)
@@ -129,8 +129,8 @@ def test_hastened_job_runs_once_more_and_keeps_its_phase() -> None:
     assert [at for at in simulation.runs["a"] if at > now] == pytest.approx([now + 1.0, usual], abs=0.1)
 
 
-def test_job_that_is_hastened_while_it_runs_runs_once_more() -> None:
-    simulation = Simulation([new_job("a", 15.0)], lambda _: (1.0, COMPLETED)).run(0.5)
+def test_poll_that_is_hastened_while_it_runs_runs_once_more() -> None:
+    simulation = Simulation([new_poll("a", 15.0)], lambda _: (1.0, COMPLETED)).run(0.5)
     (first,) = simulation.runs["a"]
     simulation.timetable.hasten("a", first + 2.0)
     simulation.run(3.0)
@@ -138,8 +138,8 @@ def test_job_that_is_hastened_while_it_runs_runs_once_more() -> None:
     assert simulation.runs["a"] == pytest.approx([first, first + 2.0], abs=0.1)
 
 
-def test_job_that_hangs_is_not_hastened() -> None:
-    simulation = Simulation([new_job("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
+def test_poll_that_hangs_is_not_hastened() -> None:
+    simulation = Simulation([new_poll("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
     runs = len(simulation.runs["a"])
     simulation.timetable.hasten("a", simulation.now)
     simulation.run(0.5)
@@ -147,8 +147,8 @@ def test_job_that_hangs_is_not_hastened() -> None:
     assert len(simulation.runs["a"]) == runs
 
 
-def test_job_that_hung_runs_at_once_if_its_backoff_is_ended() -> None:
-    simulation = Simulation([new_job("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
+def test_poll_that_hung_runs_at_once_if_its_backoff_is_ended() -> None:
+    simulation = Simulation([new_poll("a", 5.0)], lambda _: (1.0, HUNG)).run(20)
     runs = len(simulation.runs["a"])
     simulation.timetable.hasten("a", simulation.now, ends_backoff=True)
     simulation.run(0.5)
@@ -161,14 +161,14 @@ def test_job_that_hung_runs_at_once_if_its_backoff_is_ended() -> None:
 
 def backoff(interval: float, runs: int) -> list[float]:
     """Return the seconds from when each run is due until the next one is, if all runs hang for a millisecond."""
-    job = new_job(interval=interval)
-    dues = [next_due(job, START)]
+    poll = new_poll(interval=interval)
+    dues = [next_due(poll, START)]
     for number in range(1, runs + 1):
-        dues.append(next_due(job, dues[-1] + 0.001, hung_runs=number))
+        dues.append(next_due(poll, dues[-1] + 0.001, hung_runs=number))
     return [round(later - earlier, 3) for earlier, later in pairwise(dues)]
 
 
-def test_job_that_hangs_runs_less_and_less_often() -> None:
+def test_poll_that_hangs_runs_less_and_less_often() -> None:
     assert backoff(5.0, 5) == [10.0, 20.0, 30.0, 30.0, 30.0]
 
 
@@ -186,15 +186,15 @@ def test_long_interval_has_no_backoff(interval: float) -> None:
 
 
 def test_one_hang_costs_one_interval() -> None:
-    simulation = Simulation([new_job()])
+    simulation = Simulation([new_poll()])
     simulation.outcome = lambda _: (4.0, HUNG) if len(simulation.runs["s1 health"]) == 3 else (0.01, COMPLETED)
 
     assert simulation.run(40).gaps("s1 health")[1:6] == [5.0, 10.0, 5.0, 5.0, 5.0]
 
 
-def test_hang_puts_off_only_the_job_that_hung() -> None:
-    jobs = [new_job("s1 health"), new_job("s1 autopilot")]
-    simulation = Simulation(jobs, lambda name: (4.0, HUNG) if name == "s1 autopilot" else (0.01, COMPLETED)).run(120)
+def test_hang_puts_off_only_the_poll_that_hung() -> None:
+    polls = [new_poll("s1 health"), new_poll("s1 autopilot")]
+    simulation = Simulation(polls, lambda name: (4.0, HUNG) if name == "s1 autopilot" else (0.01, COMPLETED)).run(120)
 
     assert set(simulation.gaps("s1 health")[1:]) == {5.0}
     assert max(simulation.gaps("s1 autopilot")) == 30.0
@@ -203,8 +203,8 @@ def test_hang_puts_off_only_the_job_that_hung() -> None:
 # What runs.
 
 
-def test_job_runs_once_at_a_time() -> None:
-    simulation = Simulation([new_job(interval=0.5)], lambda _: (2.2, COMPLETED)).run(20)
+def test_poll_runs_once_at_a_time() -> None:
+    simulation = Simulation([new_poll(interval=0.5)], lambda _: (2.2, COMPLETED)).run(20)
 
     assert simulation.max_running == 1
     assert min(simulation.gaps("s1 health")) >= 2.2
@@ -221,133 +221,133 @@ def test_job_runs_once_at_a_time() -> None:
 )
 def test_skipped_intervals_are_counted(late: float, seconds: float, skipped: int) -> None:
     timetable = Timetable()
-    timetable.replace([new_job()], START)
+    timetable.replace([new_poll()], START)
     (scheduled,) = timetable.take(START + late)
 
     assert timetable.end(scheduled, COMPLETED, START + late + seconds) == skipped
 
 
-def test_jobs_wait_while_all_capacity_is_used() -> None:
-    simulation = Simulation(new_jobs(range(50)), lambda _: (1.0, COMPLETED), Timetable(capacity=8, reserve=2)).run(60)
+def test_polls_wait_while_all_capacity_is_used() -> None:
+    simulation = Simulation(new_polls(range(50)), lambda _: (1.0, COMPLETED), Timetable(capacity=8, reserve=2)).run(60)
 
     assert simulation.max_running == 8
     assert set(simulation.runs) == {f"s{number}" for number in range(50)}
 
 
-def test_jobs_that_hang_leave_the_reserve_to_others() -> None:
-    healthy, hanging = new_jobs(range(20)), new_jobs(range(20, 200))
+def test_polls_that_hang_leave_the_reserve_to_others() -> None:
+    healthy, hanging = new_polls(range(20)), new_polls(range(20, 200))
     simulation = Simulation(
         [*healthy, *hanging],
         lambda name: (4.0, HUNG) if int(name[1:]) >= 20 else (0.01, COMPLETED),
         Timetable(capacity=16, reserve=4),
     )
-    simulation.run(240)  # Until every job that hangs has been put off.
+    simulation.run(240)  # Until every poll that hangs has been put off.
     simulation.late.clear()
     simulation.run(120)
 
     assert max(late for name, late in simulation.late.items() if int(name[1:]) < 20) <= 0.1
-    assert {job.name for job in hanging} <= {name for name, runs in simulation.runs.items() if len(runs) > 1}
+    assert {poll.name for poll in hanging} <= {name for name, runs in simulation.runs.items() if len(runs) > 1}
 
 
 def test_thousand_hanging_agents_of_two_thousand_delay_nobody() -> None:
     sources = {"health": 5.0, "self": 15.0}
-    jobs = [new_job(f"{number} {source}", sources[source]) for number in range(2000) for source in sources]
-    simulation = Simulation(jobs, lambda name: (4.0, HUNG) if int(name.split()[0]) % 2 else (0.01, COMPLETED))
+    polls = [new_poll(f"{number} {source}", sources[source]) for number in range(2000) for source in sources]
+    simulation = Simulation(polls, lambda name: (4.0, HUNG) if int(name.split()[0]) % 2 else (0.01, COMPLETED))
     simulation.run(120, beat=0.1)
 
     assert max(simulation.late.values()) <= 0.2
     assert max(gap for name in simulation.runs for gap in simulation.gaps(name)) <= MAX_BACKOFF_SECONDS + 4.1
 
 
-def test_job_that_is_not_wanted_does_not_run() -> None:
-    assert Simulation([new_job(is_wanted=lambda: False)]).run(30).runs == {}
+def test_poll_that_is_not_wanted_does_not_run() -> None:
+    assert Simulation([new_poll(is_wanted=lambda: False)]).run(30).runs == {}
 
 
 @pytest.mark.parametrize(("unwanted", "delay"), [(0.5, RECHECK_SECONDS), (10.0, 10.0), (600.0, 60.0)])
-def test_job_runs_soon_after_it_is_wanted(unwanted: float, delay: float) -> None:
+def test_poll_runs_soon_after_it_is_wanted(unwanted: float, delay: float) -> None:
     wanted: list[bool] = []
-    simulation = Simulation([new_job(interval=60.0, is_wanted=lambda: bool(wanted))]).run(unwanted)
+    simulation = Simulation([new_poll(interval=60.0, is_wanted=lambda: bool(wanted))]).run(unwanted)
     wanted.append(True)
 
     assert simulation.run(delay + 0.1).runs["s1 health"]
 
 
-# New, changed and removed jobs.
+# New, changed and removed polls.
 
 
-def test_new_jobs_are_ramped_up():
+def test_new_polls_are_ramped_up():
     timetable = Timetable()
-    timetable.replace(new_jobs(range(2 * RAMP_PER_SECOND + 1)), START)
+    timetable.replace(new_polls(range(2 * RAMP_PER_SECOND + 1)), START)
 
     assert [len(timetable.take(START + second)) for second in range(3)] == [1, RAMP_PER_SECOND, RAMP_PER_SECOND]
 
 
-def test_ramp_is_for_new_jobs_only() -> None:
-    simulation = Simulation(new_jobs(range(1000))).run(30)
-    simulation.timetable.replace(new_jobs(range(1001), interval=4.0), simulation.now)
+def test_ramp_is_for_new_polls_only() -> None:
+    simulation = Simulation(new_polls(range(1000))).run(30)
+    simulation.timetable.replace(new_polls(range(1001), interval=4.0), simulation.now)
 
-    assert "s1000" in {each.job.name for each in simulation.timetable.take(simulation.now)}
+    assert "s1000" in {each.poll.name for each in simulation.timetable.take(simulation.now)}
 
 
 @pytest.mark.parametrize("number", [1500, 5000])
 @pytest.mark.parametrize(("before", "after"), [(5.0, 4.0), (4.0, 5.0), (60.0, 5.0), (5.0, 60.0)])
 @pytest.mark.slow
 def test_changed_interval_leaves_no_gap(number: int, before: float, after: float) -> None:
-    simulation = Simulation(new_jobs(range(number), before)).run(2 * before + number / RAMP_PER_SECOND, beat=0.1)
-    simulation.timetable.replace(new_jobs(range(number), after), simulation.now)
+    simulation = Simulation(new_polls(range(number), before)).run(2 * before + number / RAMP_PER_SECOND, beat=0.1)
+    simulation.timetable.replace(new_polls(range(number), after), simulation.now)
     simulation.run(2 * after, beat=0.1)
 
     assert max(gap for name in simulation.runs for gap in simulation.gaps(name)) <= max(before, after) + 0.1
 
 
 def test_changed_interval_keeps_the_backoff() -> None:
-    simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
-    simulation.timetable.replace([new_job(interval=4.0)], simulation.now)
+    simulation = Simulation([new_poll()], lambda _: (4.0, HUNG)).run(60)
+    simulation.timetable.replace([new_poll(interval=4.0)], simulation.now)
 
     (scheduled,) = simulation.timetable.take(simulation.now + 60)
     assert scheduled.hung_runs >= 3
 
 
 def test_changed_target_ends_the_backoff() -> None:
-    simulation = Simulation([new_job()], lambda _: (4.0, HUNG)).run(60)
-    simulation.timetable.replace([new_job(target="other")], simulation.now)
+    simulation = Simulation([new_poll()], lambda _: (4.0, HUNG)).run(60)
+    simulation.timetable.replace([new_poll(target="other")], simulation.now)
 
     (scheduled,) = simulation.timetable.take(simulation.now + 5.0)
     assert scheduled.hung_runs == 0
 
 
-def test_same_job_continues_unchanged():
-    reloaded, untouched = (Simulation([new_job()], lambda _: (4.0, HUNG)).run(60) for _ in range(2))
-    reloaded.timetable.replace([new_job()], reloaded.now)
+def test_same_poll_continues_unchanged():
+    reloaded, untouched = (Simulation([new_poll()], lambda _: (4.0, HUNG)).run(60) for _ in range(2))
+    reloaded.timetable.replace([new_poll()], reloaded.now)
 
     assert reloaded.run(90).runs == untouched.run(90).runs
 
 
-def test_changed_job_does_not_wait_for_its_running_predecessor() -> None:
-    simulation = Simulation([new_job()], lambda _: (HOUR, COMPLETED)).run(1)
-    simulation.timetable.replace([new_job(target="other")], simulation.now)
+def test_changed_poll_does_not_wait_for_its_running_predecessor() -> None:
+    simulation = Simulation([new_poll()], lambda _: (HOUR, COMPLETED)).run(1)
+    simulation.timetable.replace([new_poll(target="other")], simulation.now)
 
     assert len(simulation.run(5.1).runs["s1 health"]) == 2
 
 
-def test_removed_job_does_not_run() -> None:
-    simulation = Simulation(new_jobs(["1", "2"])).run(10)
+def test_removed_poll_does_not_run() -> None:
+    simulation = Simulation(new_polls(["1", "2"])).run(10)
     runs = len(simulation.runs["s1"])
-    simulation.timetable.replace(new_jobs(["2"]), simulation.now)
+    simulation.timetable.replace(new_polls(["2"]), simulation.now)
     simulation.run(10)
 
     assert len(simulation.runs["s1"]) == runs
     assert len(simulation.runs["s2"]) > runs
 
 
-def test_end_of_a_removed_job_frees_its_capacity() -> None:
+def test_end_of_a_removed_poll_frees_its_capacity() -> None:
     timetable = Timetable(capacity=1, reserve=0)
-    timetable.replace([new_job("s1")], START)
+    timetable.replace([new_poll("s1")], START)
     (scheduled,) = timetable.take(START)
-    timetable.replace([new_job("s2")], START)
+    timetable.replace([new_poll("s2")], START)
     assert timetable.take(START + 1) == []
 
     timetable.end(scheduled, COMPLETED, START + 1)
 
-    assert [scheduled.job.name for scheduled in timetable.take(START + 60)] == ["s2"]
+    assert [scheduled.poll.name for scheduled in timetable.take(START + 60)] == ["s2"]
     assert timetable.next_due() == float("inf")

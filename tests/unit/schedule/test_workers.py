@@ -138,7 +138,7 @@ def test_call_waits_while_threads_are_refused(workers: Workers, monkeypatch: pyt
         patch.setattr(threading.Thread, "start", refuse)
         workers.submit(calls)
         workers.submit(calls)
-    assert workers.is_refused
+    assert workers.is_out_of_threads
     gate.open()
 
     assert calls.wait_for(2)
