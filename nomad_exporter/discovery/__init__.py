@@ -1,1 +1,28 @@
-"""Discovery: from the address of one agent to all agents of its region, and to their targets for Prometheus."""
+"""Discovery: from the address of one agent to all servers and clients of its region.
+
+Terms:
+
+- A *seed* is a configured address at which discovery starts.
+- A *listed* agent is named in the configuration. A *discovered* agent was found through a seed.
+- The *inventory* of a region is what Nomad reports: its servers and its clients.
+- The *roster* is what the exporter makes of the inventories so far: the agents to monitor, each with a unique name.
+- A *gap* is something that discovery has not delivered, such as a region whose seed has never answered.
+
+All that is known of one cluster is an immutable value, ``Discovery`` in ``cluster.py``. A *round* turns that value into
+the next one. ``discoverer.py`` runs a round in every interval, and ``round.py`` sends its requests under one deadline.
+``refresh.py`` takes these steps in each round:
+
+1. ``seeds.py`` asks each seed for its region, its ports and its servers.
+2. ``identity.py`` checks that each seed still leads to the known cluster.
+3. ``inventory.py`` reads the clients of each region.
+4. ``server_search.py`` finds the servers and the addresses of their HTTP APIs. ``servers.py`` has the result.
+5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
+   agents stay, and ``agent_names.py`` names them. ``presence.py`` says which agents still answer their polls.
+6. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.
+
+After a round, ``fleet.py`` merges the discovered agents with the listed agents, which ``listed.py`` recognises.
+``node_names.py`` gives each node in the metrics the name of its agent.
+
+The other modules report the result: ``gaps.py`` to probes and to people, ``log.py`` to the log, and ``targets.py`` to
+Prometheus. ``plain_http.py`` finds the agents that receive credentials unencrypted.
+"""

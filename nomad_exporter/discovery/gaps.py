@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from functools import partial
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.trust import REFUSALS, Refusal
+from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
+from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
@@ -19,16 +19,24 @@ NO_SEED_REMEDY = (
 
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
-    """Return why a question cannot be answered for these clusters, or for their agents with these ``names``."""
-    gaps = (find_undiscovered(question, each) or _find_refusal(question, each, names) for each in discoveries)
-    return next(filter(None, gaps), None)
+    """Return the verdict ``not_discovered`` if a gap leaves a question open; None if there is no such gap.
+
+    The question is about the agents with these ``names``. If there are no names, it is about the whole clusters.
+    """
+    for discovery in discoveries:
+        gap = find_undiscovered(question, discovery) or _find_refusal(question, discovery, names)
+        if gap:
+            return gap
+    return None
 
 
 def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | None:
     """Return the verdict ``not_discovered`` if a region of the cluster lacks the agents that the question needs."""
     needs_clients = question is not Question.QUORUM
     for region in discovery.regions.values():
-        if not region.inventory.servers.by_name or (needs_clients and not region.last_success):
+        lacks_servers = not region.inventory.servers.by_name
+        lacks_clients = region.last_success is None
+        if lacks_servers or (needs_clients and lacks_clients):
             failure = region.inventory.failure
             message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
             return Verdict(question, VerdictReason.NOT_DISCOVERED, message, failure_remedy(failure))
@@ -36,34 +44,48 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
 
 
 def _find_refusal(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
-    """Return the verdict ``not_discovered`` if discovery refuses to poll one of the agents in ``names``.
+    """Return the verdict ``not_discovered`` if discovery refuses to contact the agents that the question needs."""
+    if names:
+        return _find_refused_agent(question, discovery, names)
+    return _find_refused_region(question, discovery)
 
-    If ``names`` is empty, return that verdict if discovery has refused every server of a region.
-    """
-    gap = partial(Verdict, question, VerdictReason.NOT_DISCOVERED)
-    if not names:
-        if any(region.has_only_refused_servers for region in discovery.regions.values()):
-            return gap(f"Every server of {discovery.cluster} is refused.", " ".join(_describe_refusals(discovery)))
+
+def _find_refused_region(question: Question, discovery: Discovery) -> Verdict | None:
+    """Return the verdict ``not_discovered`` if discovery refuses to contact every server of a region."""
+    if not any(region.has_only_refused_servers for region in discovery.regions.values()):
         return None
+    message = f"Every server of {discovery.cluster} is refused."
+    remedy = " ".join(_describe_refusals(discovery))
+    return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
+
+
+def _find_refused_agent(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
+    """Return the verdict ``not_discovered`` if discovery refuses to contact one of the agents in ``names``."""
     for region_name, region in discovery.regions.items():
-        for agent, outcome in region.admissions.items():
-            if isinstance(outcome, Refusal) and (name := discovery.agent_name(agent.name, region_name)) in names:
-                return gap(f"The agent {name} of {discovery.cluster} is refused.", REFUSALS[outcome])
+        for agent, admission in region.admissions.items():
+            if not isinstance(admission, Refusal):
+                continue
+            name = discovery.agent_name(agent.name, region_name)
+            if name in names:
+                message = f"The agent {name} of {discovery.cluster} is refused."
+                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, REFUSAL_REMEDIES[admission])
     return None
 
 
 def describe_gaps(discovery: Discovery) -> Iterator[str]:
-    """Yield what people must know about a discovery: that it fails, that seeds fail, and which agents it refuses."""
-    if failure := discovery.failure:
+    """Yield a line for each problem of a discovery: its own failure, the seeds that fail, and the refused agents."""
+    failure = discovery.failure
+    if failure:
         yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
     else:
-        yield from _describe_seeds(discovery)
+        yield from _describe_failed_seeds(discovery)
     yield from _describe_refusals(discovery)
 
 
-def _describe_seeds(discovery: Discovery) -> Iterator[str]:
+def _describe_failed_seeds(discovery: Discovery) -> Iterator[str]:
+    """Yield a line for each region whose seeds all fail, and for each seed that has never answered."""
     for region in discovery.regions_without_seed:
-        failure = discovery.failed_seeds[discovery.seeds_of(region)[0].address]
+        failure = discovery.first_seed_failure(region)
         yield f"No seed of {discovery.cluster}/{region} answers{in_brackets(failure)}. {NO_SEED_REMEDY}"
     for address, failure in discovery.failed_seeds.items():
         # Report a seed that never answered: it may be the only seed of its region.
@@ -72,10 +94,15 @@ def _describe_seeds(discovery: Discovery) -> Iterator[str]:
 
 
 def _describe_refusals(discovery: Discovery) -> Iterator[str]:
-    """Yield a line for each reason of a refusal, with the first agents that are refused for it."""
-    refused = discovery.refused
-    for refusal, remedy in REFUSALS.items():
-        agents = [agent for agent, reason in refused if reason is refusal]
-        names = [f"{agent.name} at {agent.address}" if agent.address else agent.name for agent in agents]
-        if names:
-            yield f"Refused in {discovery.cluster} ({refusal}): {format_list(names)}. {remedy}"
+    """Yield a line for each reason of a refusal, with the first agents that are refused for that reason."""
+    refused_agents = discovery.refused_agents
+    for refusal, remedy in REFUSAL_REMEDIES.items():
+        agents = [_describe_agent(agent) for agent, reason in refused_agents if reason is refusal]
+        if agents:
+            yield f"Refused in {discovery.cluster} ({refusal}): {format_list(agents)}. {remedy}"
+
+
+def _describe_agent(agent: DiscoveredAgent) -> str:
+    if agent.address is None:
+        return agent.name
+    return f"{agent.name} at {agent.address}"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Mapping
 
 from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.listed import ListedAgents
-from nomad_exporter.discovery.roster import DiscoveredAgent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.nodes import NodeNames
 

@@ -16,51 +16,58 @@ from nomad_exporter.verdicts.server_health import is_unresponsive
 class Presence:
     """Who answers at the addresses that are polled."""
 
-    answering: Mapping[Address, str] = field(default_factory=dict)
-    """The ID of the discovered agent that still answers at each address."""
+    expected_agents: Mapping[Address, str] = field(default_factory=dict)
+    """The ID of each discovered agent that still answers at its address."""
     unexpected_nodes: Mapping[Address, str] = field(default_factory=dict)
-    """The node ID that answers at an address in place of the discovered agent."""
+    """The node ID of an agent that answers at the address of another discovered agent."""
     unexpected_servers: Mapping[Address, str] = field(default_factory=dict)
-    """The same for Raft IDs."""
-    silent: frozenset[Address] = frozenset()
+    """The Raft ID of a server that answers at the address of another discovered agent."""
+    unresponsive: frozenset[Address] = frozenset()
     """The addresses at which the monitored agent does not respond."""
     never_reached: frozenset[str] = frozenset()
-    """The IDs of the discovered agents that do not respond, and have never done so."""
+    """The IDs of the discovered agents that do not respond, and have never responded."""
 
     def is_answering(self, agent_id: str, address: Address | None) -> bool:
         """Return whether the agent with this Raft ID or node ID answers at an address."""
         if address is None:
             return False
-        known = (self.answering, self.unexpected_nodes, self.unexpected_servers)
-        return any(ids.get(address) == agent_id for ids in known)
+        return (
+            self.expected_agents.get(address) == agent_id
+            or self.unexpected_nodes.get(address) == agent_id
+            or self.unexpected_servers.get(address) == agent_id
+        )
 
 
 def find_presence(polled: Iterable[Snapshot]) -> Presence:
-    """Return what the newest polls show."""
-    answering = {}
+    """Return who answers at which address, according to the newest polls."""
+    expected_agents = {}
     unexpected_nodes = {}
     unexpected_servers = {}
-    silent = set()
+    unresponsive = set()
     never_reached = set()
     for snapshot in polled:
-        address = snapshot.agent.address
+        agent = snapshot.agent
         if is_unresponsive(snapshot):
-            silent.add(address)
-            if snapshot.agent.is_discovered and not snapshot.roles:
-                never_reached.add(snapshot.agent.id)
-        if not snapshot.agent.is_discovered or not _responds(snapshot):
+            unresponsive.add(agent.address)
+            # Every answer has the roles of the agent, so an agent without roles has never answered.
+            if agent.is_discovered and not snapshot.roles:
+                never_reached.add(agent.id)
+        if not agent.is_discovered or not _does_nomad_respond(snapshot):
             continue
-        if other := snapshot.other_agent:
-            unexpected_nodes[address] = other.node_id
-            if other.member:
-                unexpected_servers[address] = other.member.id
-        elif not _may_be_stranger(snapshot):
-            answering[address] = snapshot.agent.id
-    return Presence(answering, unexpected_nodes, unexpected_servers, frozenset(silent), frozenset(never_reached))
+        other_agent = snapshot.other_agent
+        if other_agent:
+            unexpected_nodes[agent.address] = other_agent.node_id
+            if other_agent.member:
+                unexpected_servers[agent.address] = other_agent.member.id
+        elif not _may_be_of_other_cluster(snapshot):
+            expected_agents[agent.address] = agent.id
+    return Presence(
+        expected_agents, unexpected_nodes, unexpected_servers, frozenset(unresponsive), frozenset(never_reached)
+    )
 
 
-def _responds(snapshot: Snapshot) -> bool:
-    """Return whether a Nomad agent responds at the address. One poll that times out does not change that."""
+def _does_nomad_respond(snapshot: Snapshot) -> bool:
+    """Return whether any Nomad agent responds at the polled address. A single poll that times out is tolerated."""
     health = snapshot[HEALTH]
     if health.failure is None:
         return health.answer is not None
@@ -69,8 +76,8 @@ def _responds(snapshot: Snapshot) -> bool:
     return health.failure.reason is FailureReason.OTHER_AGENT
 
 
-def _may_be_stranger(snapshot: Snapshot) -> bool:
+def _may_be_of_other_cluster(snapshot: Snapshot) -> bool:
     """Return whether a new process at the address rejects the token, as an agent of another cluster would."""
-    agent_self = snapshot[SELF]
-    is_rejected = agent_self.failure is not None and agent_self.failure.reason is FailureReason.UNAUTHORIZED
-    return is_rejected and (agent_self.answer is None or snapshot.history.may_have_restarted)
+    self_polls = snapshot[SELF]
+    is_token_rejected = self_polls.failure is not None and self_polls.failure.reason is FailureReason.UNAUTHORIZED
+    return is_token_rejected and (self_polls.answer is None or snapshot.history.may_have_restarted)

@@ -13,7 +13,7 @@ from nomad_exporter.discovery.presence import find_presence
 from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.round import RoundContext, Unanswered
 from nomad_exporter.discovery.seeds import SeedInfo, server_identifiers
-from nomad_exporter.discovery.servers import ServerSearch
+from nomad_exporter.discovery.server_search import ServerSearch
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
@@ -31,7 +31,7 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
         region = before.regions.get(name, Region())
         if not any(info.region == name for info in seeds.infos.values()):
             region = Region()  # Its agents had the settings of a seed that now leads to another region.
-        elif name in seeds.rebuilt:
+        elif name in seeds.rebuilt_regions:
             # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
             region = replace(region, inventory=replace(region.inventory, clients=Clients()))
         try:
@@ -39,7 +39,7 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
         except Unanswered as error:
             failure = seeds.conflicts.get(name, error.failure)
             regions[name] = replace(region, inventory=replace(region.inventory, failure=failure))
-    rebuilds = before.rebuilds + len(seeds.rebuilt)
+    rebuilds = before.rebuilds + len(seeds.rebuilt_regions)
     return with_admissions(Discovery(before.seeds, seeds.infos, regions, seeds.failures, rebuilds), before)
 
 
@@ -63,8 +63,8 @@ def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswer
     presence = find_presence(context.polled)
     search = ServerSearch(
         seeds=infos,
-        answers=[info.answer for info in answering],
-        known=region.inventory.servers,
+        seed_answers=[info.answer for info in answering],
+        previous=region.inventory.servers,
         own_ids=own_ids | server_identifiers(gossip),
         presence=presence,
         context=context,

@@ -1,4 +1,4 @@
-"""Seeds: what the agent at a configured address says of itself and of its servers."""
+"""Seeds: what the agent at a configured address says about itself and about its servers."""
 
 from __future__ import annotations
 
@@ -18,17 +18,28 @@ DEFAULT_PORT_OFFSET = 4646 - 4647
 
 DEFAULT_REGION = "global"
 
+_NO_REGION_OR_ADDRESS = Failure(
+    FailureReason.DECODE,
+    "the agent reports no region, or no usable address",
+    remedy="Set advertise.http, or name another agent.",
+)
+
 
 class SeedInfo(NamedTuple):
-    """A seed, and what its agent has answered. The other agents of its region are assumed to be set up like it."""
+    """A seed, and what the agent behind it has answered.
+
+    Discovery assumes that the other agents of the region have the same scheme and ports as this agent.
+    """
 
     seed: Seed
+    """The configured seed. If it has no TLS server name and needs one, it has the name that discovery found."""
     region: str
     advertised: Address
     """The address of the HTTP API that the agent advertises."""
     port_offset: int
     """The agent's HTTP port minus its RPC port."""
     answer: AgentSelf = AgentSelf(frozenset())
+    """The agent's answer to ``self``."""
     gossip: tuple[Member, ...] = ()
     """The servers of the region in the agent's gossip. A client forwards this question to one of its servers."""
 
@@ -39,18 +50,22 @@ class SeedInfo(NamedTuple):
 
     @property
     def rules(self) -> Hashable:
-        """What selects and admits agents. It is the same whichever agent answers behind a load balancer."""
+        """Everything that decides which agents are selected and admitted, as a key for caches.
+
+        The advertised host is left out, so that the key is the same whichever agent answers behind a load balancer.
+        """
         return self.seed, self.advertised.scheme, self.advertised.port, self.advertised.is_local
 
     @property
     def server_ids(self) -> frozenset[str]:
         """The IDs of all servers that the agent knows, from gossip and from Raft."""
         # After a restart, a server may have only itself in gossip, but it still has its Raft configuration.
-        return server_identifiers((*self.gossip, *(self.answer.configuration or ())))
+        raft_servers = self.answer.configuration or ()
+        return server_identifiers(self.gossip) | server_identifiers(raft_servers)
 
     @property
     def has_cluster(self) -> bool:
-        """Whether the agent belongs to a cluster. A new server does not until it has a Raft configuration."""
+        """Whether the agent belongs to a cluster. A new server belongs to none until it has a Raft configuration."""
         return self.answer.member is None or bool(self.answer.configuration)
 
     def admit(self, role: Role, address: Address | None) -> Agent | Refusal:
@@ -59,33 +74,48 @@ class SeedInfo(NamedTuple):
 
 
 def server_identifiers(servers: Iterable[Member | RaftServer]) -> frozenset[str]:
-    """Return the Raft IDs of servers. Two lists are of the same cluster if they share an ID."""
-    # Below Raft protocol 3, the Raft configuration has addresses for IDs. An address is no identity.
+    """Return the Raft IDs of servers. Two lists of servers describe the same cluster if they share an ID."""
+    # Below Raft protocol 3, the Raft configuration has addresses in place of IDs. Another cluster can reuse an address.
     return frozenset(server.id for server in servers if server.id and server.id != server.address)
 
 
-def ask_seed(seed: Seed, known: SeedInfo | None, context: RoundContext) -> SeedInfo:
-    """Ask a seed for its region, its ports and its servers; ``known`` is what it said before. Raises Unanswered."""
-    agent, answer = _ask_self((known.seed if known else seed).agent, context)
+def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> SeedInfo:
+    """Ask a seed for its region, its ports and its servers. Raises Unanswered.
+
+    ``previous`` is what the seed answered in an earlier round. It has the TLS server name that worked then.
+    """
+    first_attempt = previous.seed.agent if previous else seed.agent
+    agent, answer = _ask_self(first_attempt, context)
     advertised = advertised_address("https" if answer.tls_http else "http", answer.http_address)
     if advertised is None or not answer.region:
-        detail = "the agent reports no region, or no usable address"
-        raise Unanswered(Failure(FailureReason.DECODE, detail, remedy="Set advertise.http, or name another agent."))
-    if agent.region not in ("", answer.region):
+        raise Unanswered(_NO_REGION_OR_ADDRESS)
+    if agent.region and agent.region != answer.region:
         detail = f"the agent is not in the region {agent.region}"
         remedy = "Correct the region or the address of the seed."
         raise Unanswered(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
-    rpc = advertised_address("http", answer.rpc_address)
-    offset = advertised.port - rpc.port if rpc else DEFAULT_PORT_OFFSET
     with context.connect(agent) as wire:
         members = context.ask(wire, MEMBERS).members
-    gossip = tuple(member for member in members if member.region == answer.region)
-    return SeedInfo(replace(seed, agent=agent), answer.region, advertised, offset, answer, gossip)
+    return SeedInfo(
+        seed=replace(seed, agent=agent),
+        region=answer.region,
+        advertised=advertised,
+        port_offset=_port_offset(advertised, answer),
+        answer=answer,
+        gossip=tuple(member for member in members if member.region == answer.region),
+    )
+
+
+def _port_offset(http_address: Address, answer: AgentSelf) -> int:
+    """Return an agent's HTTP port minus its RPC port, or Nomad's default if the agent reports no RPC address."""
+    rpc_address = advertised_address("http", answer.rpc_address)
+    if rpc_address is None:
+        return DEFAULT_PORT_OFFSET
+    return http_address.port - rpc_address.port
 
 
 def _ask_self(agent: Agent, context: RoundContext) -> tuple[Agent, AgentSelf]:
-    """Return the agent with the TLS server name that its certificate has, and its answer. Raises Unanswered."""
-    # Nomad's certificates usually lack the address, so the names of both roles are tried unless one is configured.
+    """Request ``self``. Return the agent with the TLS server name that worked, and its answer. Raises Unanswered."""
+    # Nomad's certificates usually lack the address. So unless a name is configured, try the name of each role, too.
     attempts = [agent]
     if not agent.tls.server_name:
         for role in Role:

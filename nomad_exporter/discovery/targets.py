@@ -10,33 +10,48 @@ from nomad_exporter.nomad.agent import Address, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 
-_UNANSWERED = AgentSelf(frozenset())
+_EMPTY_ANSWER = AgentSelf(frozenset())
+"""Stands in for the answer of an agent that has not answered yet."""
 
 
 def target_address(snapshot: Snapshot) -> Address | None:
-    """Return the address at which Prometheus reaches an agent; None if none is known.
+    """Return the address at which Prometheus reaches an agent; None if no such address is known.
 
-    That is the exporter's own address for it, unless this is a loopback address, a Unix socket, or behind a proxy.
+    Usually that is the address that the exporter polls. But Prometheus may be unable to reach a listed agent at a
+    loopback address, at a Unix socket or behind a proxy. For such an agent, return the address that it advertises.
     """
     if snapshot.other_agent:
         return None  # Prometheus would store the telemetry of another agent under this name.
     agent = snapshot.agent
-    answer = snapshot[SELF].answer or _UNANSWERED
     if agent.is_discovered or not (agent.proxy or agent.address.is_local):
         return agent.address
+    answer = snapshot[SELF].answer or _EMPTY_ANSWER
     return advertised_address("https" if answer.tls_http else "http", answer.http_address)
 
 
 def target_role(snapshot: Snapshot) -> str:
-    """Return the role in the agent's certificate, which is ``server`` if it has both; empty if it is not known."""
-    return next((role for role in Role if role in snapshot.known_roles), "")
+    """Return the role that the agent's certificate names; empty if the agent's roles are not known.
+
+    An agent with both roles has the certificate of a server.
+    """
+    roles = snapshot.known_roles
+    if Role.SERVER in roles:
+        return Role.SERVER
+    if Role.CLIENT in roles:
+        return Role.CLIENT
+    return ""
 
 
 def target_group(snapshot: Snapshot, address: Address) -> Mapping[str, Any]:
     """Return the entry of an agent in Prometheus' HTTP service discovery."""
     agent = snapshot.agent
-    answer = snapshot[SELF].answer or _UNANSWERED
-    described = agent.registration if agent.is_discovered and agent.registration else answer
+    answer = snapshot[SELF].answer or _EMPTY_ANSWER
+    datacenter = answer.datacenter
+    pool = answer.pool
+    if agent.is_discovered and agent.registration:
+        # The servers know a discovered agent before it has answered.
+        datacenter = agent.registration.datacenter or datacenter
+        pool = agent.registration.pool or pool
     labels = {
         "__scheme__": address.scheme,
         "__metrics_path__": "/v1/metrics",
@@ -45,8 +60,9 @@ def target_group(snapshot: Snapshot, address: Address) -> Mapping[str, Any]:
         "__meta_nomad_cluster": agent.cluster,
         "__meta_nomad_region": snapshot.known_region,
         "__meta_nomad_role": target_role(snapshot),
-        "__meta_nomad_datacenter": described.datacenter or answer.datacenter,
-        "__meta_nomad_node_pool": described.pool or answer.pool,
-        **{f"__meta_nomad_label_{name}": value for name, value in agent.labels},
+        "__meta_nomad_datacenter": datacenter,
+        "__meta_nomad_node_pool": pool,
     }
+    for name, value in agent.labels:
+        labels[f"__meta_nomad_label_{name}"] = value
     return {"targets": [address.host_port], "labels": labels}

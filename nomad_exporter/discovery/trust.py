@@ -1,7 +1,7 @@
-"""Which discovered addresses are contacted, and with which settings.
+"""Trust: which discovered addresses are contacted, and with which settings.
 
 Whoever reaches the RPC port or the gossip port of a server can register any address under any name. So an address
-receives a credential only if it proves a fixed name by its certificate, or if the configuration allows its network.
+receives a credential only if its certificate has a fixed name, or if the configuration allows its network.
 """
 
 from __future__ import annotations
@@ -18,21 +18,23 @@ from nomad_exporter.nomad.models import Role
 
 @dataclass(frozen=True, slots=True)
 class Seed:
-    """An address that is asked for the agents of its region; they inherit the settings of its ``agent``."""
+    """A configured address at which discovery starts, with the rules for the agents that are found there."""
 
     agent: Agent
+    """The address and the settings of the seed. Discovered agents inherit these settings."""
     _: KW_ONLY
     allow: tuple[IPv4Network | IPv6Network, ...] = ()
     """The only networks in which agents are contacted; empty if there is no such limit."""
     filter: str = ""
     """Nomad's filter expression that selects the clients."""
     servers_only: bool = False
+    """Whether no client is discovered. The field has the name of the key in the configuration file."""
     only_node_name: str = ""
-    """If set, only the nodes with this name are read. It must be a text that needs no escaping in a filter."""
+    """If set, only the nodes with this name are read. The name must not need escaping in a filter."""
 
 
 class Refusal(StrEnum):
-    """Why a discovered agent is not contacted: the label ``reason``."""
+    """Why a discovered agent is not contacted. The value is the label ``reason``."""
 
     NO_ADDRESS = "no_address"
     NO_TLS = "no_tls"
@@ -40,35 +42,40 @@ class Refusal(StrEnum):
     LOCAL_ADDRESS = "local_address"
 
 
-REFUSALS: Mapping[Refusal, str] = {
+REFUSAL_REMEDIES: Mapping[Refusal, str] = {
     Refusal.NO_ADDRESS: "No usable address of its own is known; check advertise.http in its configuration.",
     Refusal.NO_TLS: "It has no TLS, unlike the agent that was asked; enable tls.http in its configuration.",
     Refusal.NOT_ALLOWED: "If it is yours, add its IP address to --nomad.discover-allow, or to allow in the file.",
     Refusal.LOCAL_ADDRESS: "It advertises a loopback, link-local or multicast address; check its advertise.http.",
 }
-"""The meaning and the remedy of each refusal."""
+"""What each refusal means, and what the operator can do about it."""
 
 _NOMAD_NAMES = re.compile(r"(server|client|cli)\..+\.nomad|localhost|127\.0\.0\.1", re.IGNORECASE)
-"""The names in Nomad's own certificates. Each fits either one role only, or every certificate of the CA."""
+"""The names in Nomad's own certificates. Discovered agents do not inherit such a name from the seed.
+
+A name such as ``server.global.nomad`` fits only one role, and ``localhost`` fits every certificate of the CA.
+"""
 
 
 def needs_allow(seed: Seed, address: Address) -> bool:
     """Return whether a credential would be sent to ``address`` without any proof of who receives it."""
+    has_credentials = seed.agent.credentials != Credentials()
     is_verified = address.scheme == "https" and not seed.agent.tls.skip_verify
-    return seed.agent.credentials != Credentials() and not is_verified
+    return has_credentials and not is_verified
 
 
 def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Address | None) -> Agent | Refusal:
-    """Return the agent at a discovered ``address``, or why it is refused; the seed has ``advertised`` its own."""
+    """Return the agent at a discovered ``address`` with the settings of the seed, or the reason to refuse it.
+
+    ``advertised`` is the address that the agent behind the seed advertises. Behind a load balancer, it differs from
+    the configured address of the seed.
+    """
     if address is None:
         return Refusal.NO_ADDRESS
-    if refusal := _find_refusal(seed, advertised, address):
+    refusal = _find_refusal(seed, advertised, address)
+    if refusal:
         return refusal
-    # Never the host of the address: a stranger chooses it, and gets a certificate for it from any public CA.
-    name = seed.agent.tls.server_name
-    if not name or _NOMAD_NAMES.fullmatch(name):
-        name = certificate_name(role, region)
-    tls = replace(seed.agent.tls, server_name=name)
+    tls = replace(seed.agent.tls, server_name=_required_server_name(seed, role, region))
     return replace(seed.agent, address=address, tls=tls, roles=frozenset({role}), region=region)
 
 
@@ -77,14 +84,34 @@ def certificate_name(role: Role, region: str) -> str:
     return f"{role}.{region}.nomad"
 
 
+def _required_server_name(seed: Seed, role: Role, region: str) -> str:
+    """Return the name that the certificate of a discovered agent must have."""
+    # The name is never the host of the discovered address. A stranger could register a host name of their own, and
+    # get a certificate for it from any public CA.
+    configured_name = seed.agent.tls.server_name
+    if not configured_name or _NOMAD_NAMES.fullmatch(configured_name):
+        return certificate_name(role, region)
+    return configured_name
+
+
 def _find_refusal(seed: Seed, advertised: Address, address: Address) -> Refusal | None:
+    """Return why a discovered address must not be contacted; None if it may be contacted."""
     ip = address.ip
     if advertised.scheme == "https" and address.scheme != "https":
         return Refusal.NO_TLS
+
     if seed.allow or needs_allow(seed, address):
-        # A host name is in no network: its owner decides what it resolves to.
-        return None if ip and any(ip in network for network in seed.allow) else Refusal.NOT_ALLOWED
+        # A host name is in no network, because its owner decides what it resolves to.
+        if ip and any(ip in network for network in seed.allow):
+            return None
+        return Refusal.NOT_ALLOWED
+
     if address.is_local:
-        # Unless the whole cluster runs on this machine, as that of "nomad agent -dev".
-        return None if seed.agent.address.is_local and advertised.is_local else Refusal.LOCAL_ADDRESS
-    return Refusal.LOCAL_ADDRESS if ip and (ip.is_link_local or ip.is_multicast) else None
+        # A local address is right only if the whole cluster runs on this machine, as with "nomad agent -dev".
+        if seed.agent.address.is_local and advertised.is_local:
+            return None
+        return Refusal.LOCAL_ADDRESS
+
+    if ip and (ip.is_link_local or ip.is_multicast):
+        return Refusal.LOCAL_ADDRESS
+    return None

@@ -1,0 +1,65 @@
+"""The entries of a roster, as values. ``roster.py`` builds the roster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from math import inf
+from typing import NamedTuple
+
+from nomad_exporter.nomad.agent import Address, Registration
+from nomad_exporter.nomad.models import Role
+
+SUCCESSION_SECONDS = 600.0
+"""How long a new node can take over the name of an old node. The servers may need five minutes to notice a death."""
+
+LONG_AGO = -inf
+"""When the agents of the first roster count as found. They may have run for any time before the exporter started."""
+
+RosterKey = tuple[Role, str]
+"""The role of an agent, and the gossip name of a server or the node ID of a client."""
+
+
+class DiscoveredAgent(NamedTuple):
+    """An agent on the roster. Times are Unix time."""
+
+    registration: Registration
+    own_name: str
+    """The name that the agent has given itself, without the region."""
+    address: Address | None
+    """The address of the agent's HTTP API; None if the agent has no usable address of its own."""
+    is_alive: bool = True
+    """Whether the agent seems to run, according to the servers and to the exporter's own polls."""
+    is_selected: bool = True
+    """False for a client that the filter leaves to another exporter. The client still reserves its name."""
+    drop_at: float = inf
+    """When a server that died and was removed from gossip leaves the roster."""
+    is_missing: bool = False
+    """Whether the newest inventory lacks the agent."""
+    name: str = ""
+    """The name on the roster, which no other agent has. It is ``own_name``, with the ID appended if that is taken."""
+    found_at: float = LONG_AGO
+    """When the agent came onto the roster."""
+
+    @property
+    def role(self) -> Role:
+        return self.registration.role
+
+    @property
+    def key(self) -> RosterKey:
+        return roster_key(self.registration)
+
+    def is_separate_machine(self, now: float) -> bool:
+        """Return whether the agent has shared its own name with another agent for too long to be its replacement."""
+        return self.name != self.own_name and now - self.found_at > SUCCESSION_SECONDS
+
+
+Roster = Mapping[RosterKey, DiscoveredAgent]
+"""The agents of a region that the exporter keeps track of: first the servers, then the clients, sorted by name."""
+
+
+def roster_key(registration: Registration) -> RosterKey:
+    """Return the key that an agent has on the roster."""
+    if registration.role is Role.SERVER:
+        # Gossip has one member for each name. So a new server with the name of an old server takes its place.
+        return Role.SERVER, registration.name
+    return Role.CLIENT, registration.id
