@@ -24,7 +24,8 @@ from nomad_exporter.base import clock, logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import shorten
 from nomad_exporter.changes.fleet_state import FleetState, next_state
-from nomad_exporter.changes.log import CHECK_SECONDS, MOMENT_SECONDS, ChangeLog
+from nomad_exporter.changes.limits import BURST_SECONDS
+from nomad_exporter.changes.log import CHECK_SECONDS, ChangeLog
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
@@ -158,7 +159,7 @@ class Exporter:
         self.record_reload("configuration", True)
         self._store = Store(config.agents, render_agent)
         self._change_log = ChangeLog(
-            self._clock, self._update, on_news=lambda: self._schedule.hasten_chore(_VERDICTS, MOMENT_SECONDS)
+            self._clock, self._update, request_check=lambda: self._schedule.hasten_chore(_VERDICTS, BURST_SECONDS)
         )
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -359,8 +360,8 @@ class Exporter:
             self.self_metrics,
             config.thresholds,
             reload=reload,
-            recent_changes=self._change_log.recent,
-            known=self._change_log.known,
+            recent_events=self._change_log.recent_events,
+            fleet_state=self._change_log.fleet_state,
             discoveries=self._discoveries,
             own_agent=self._config.own_agent,
         )

@@ -1,1 +1,1 @@
-"""What has changed over time: the log of changes, the state of the fleet that it compares, and the timelines."""
+"""What has changed over time: typed events, the log that writes them, and the timelines of agents and clusters."""

@@ -11,7 +11,8 @@ from typing import TypeVar
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
-from nomad_exporter.changes.fleet_state import DatedLine, FleetState
+from nomad_exporter.changes.events import DatedEvent
+from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.metrics.render import Rendered
@@ -40,9 +41,9 @@ class Site:
     _: KW_ONLY
     reload: Callable[[], Future[None]] | None = None
     """Requests a reload, which may end with ReloadError; None if reloading over HTTP is disabled."""
-    recent_changes: Callable[[], Sequence[DatedLine]] = tuple
-    """Returns the newest lines of the log of changes, the oldest first."""
-    known: Callable[[], FleetState] = FleetState
+    recent_events: Callable[[], Sequence[DatedEvent]] = tuple
+    """Returns the newest events of the change log, the oldest first."""
+    fleet_state: Callable[[], FleetState] = FleetState
     """Returns what the log of changes knows of all agents and clusters, with their timelines."""
     discoveries: Sequence[Discovery] = ()
     own_agent: str = ""

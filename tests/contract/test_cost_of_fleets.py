@@ -14,7 +14,9 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.fleet_state import FleetState, changes, next_state
+from nomad_exporter.changes.differences import find_differences
+from nomad_exporter.changes.fleet_state import FleetState, next_state
+from nomad_exporter.changes.lines import line_fields
 from nomad_exporter.cli.check import reports
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -129,7 +131,7 @@ def log_changes(fleet: Fleet) -> None:
     known = FleetState()
     for now in (NOW, NOW + 60.0):
         before, known = known, next_state(known, fleet.snapshots, fleet.store.polled_clusters, now, THRESHOLDS)
-        list(changes(before, known))
+        [line_fields(event) for event in find_differences(before, known)]
 
 
 def reload(fleet: Fleet) -> None:

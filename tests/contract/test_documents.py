@@ -15,7 +15,7 @@ from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Lifetime

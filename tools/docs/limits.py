@@ -8,7 +8,7 @@ from typing import Any
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
 from nomad_exporter.base import credential_files, durations, logs, repeats
-from nomad_exporter.changes import log as change_log
+from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
@@ -90,7 +90,7 @@ LIMITS = (
     Limit("regions of one agent in an hour", str(snapshot.REGIONS_PER_HOUR), "the last one stays in use"),
     Limit(
         "log lines about one agent and kind of change in a minute",
-        str(change_log.MAX_LINES),
+        str(log_limits.MAX_LINES),
         "one line with the number of the others",
     ),
     Limit("target and headers of a request", format_size(protocol.MAX_HEAD_BYTES), "431, and the connection is closed"),

@@ -11,7 +11,7 @@ from nomad_exporter.agents.events import Event
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
-from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.config import file, web_file, web_tls

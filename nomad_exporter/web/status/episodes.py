@@ -1,249 +1,283 @@
-"""The recent changes as episodes: the lines of the log that have one cause become one episode."""
+"""Episodes: the events that have one cause, joined into one value.
+
+A restart of an agent, for example, causes a failed poll, several changed verdicts and a recovery. It is one episode.
+This module decides by the types and values of events. ``recent_changes.py`` puts the episodes into words.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from nomad_exporter.agents.events import Event
+from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list
-from nomad_exporter.changes.fleet_state import CLUSTER_EVENT, DatedLine, Line
-from nomad_exporter.nomad.agent import AgentKey, unique_name
+from nomad_exporter.changes.events import (
+    ClusterEvent,
+    CombinedEvent,
+    DatedEvent,
+    FleetEvent,
+    OmittedEvents,
+    PollEvent,
+    VerdictEvent,
+)
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.verdicts.cluster import ClusterStatus
-from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.web.status.texts import Moment, Names, cluster_name, moment, span_text
-
-MAX_CHANGES = 12
-"""How many of the newest episodes are listed."""
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.web.status.names import Names
 
 RESTART_SECONDS = 60.0
-"""How long after an agent's return a restart is still the cause: ``self``, which shows it, is polled less often."""
+"""For how long after an agent's return a restart counts as the cause of its outage.
 
-MERGE_SECONDS = 5.0
-"""The time within which equal episodes of several agents become one."""
+Only ``self`` shows a restart, and ``self`` is polled less often than ``health``.
+"""
 
-
-@dataclass(frozen=True, slots=True)
-class Episode:
-    """What happened: ``text`` follows the names of the ``subjects``, as in "s1 restarted, away for 36s"."""
-
-    at: Instant
-    subjects: tuple[str, ...]
-    text: str
-    details: str = ""
-
-
-@dataclass(frozen=True, slots=True)
-class ChangeRow:
-    """The line of an episode on the page."""
-
-    ended: Moment
-    subject: str
-    message: str
-    details: str
-
-
-def recent_changes(
-    lines: Iterable[DatedLine], agents: Collection[AgentKey], names: Names, now: Instant
-) -> list[ChangeRow]:
-    """Return the newest episodes, the newest first; with ``agents``, only episodes of these."""
-    selected = [(at, line) for at, line in lines if not agents or (line.cluster, line.agent) in agents]
-    episodes = build_episodes(selected, names)
-    return [
-        ChangeRow(moment(episode.at, now), format_list(episode.subjects), episode.text, episode.details)
-        for episode in reversed(episodes[-MAX_CHANGES:])
-    ]
-
-
-def build_episodes(lines: Iterable[DatedLine], names: Names) -> list[Episode]:
-    """Return the episodes behind the lines of the log, both with the oldest first."""
-    story = _Story(names)
-    for at, line in lines:
-        story.add(at, replace(line, agent=unique_name((line.cluster, line.agent), names.shared)))
-    return _merge(episode for episode in story.episodes if episode)
-
-
-def _merge(episodes: Iterable[Episode]) -> list[Episode]:
-    """Merge equal episodes of several agents within ``MERGE_SECONDS``."""
-    merged: list[Episode] = []
-    places: dict[tuple[str, str], int] = {}
-    for episode in episodes:
-        place = places.get((episode.text, episode.details))
-        if place is not None and episode.at.since(merged[place].at) < MERGE_SECONDS:
-            subjects = sorted({*merged[place].subjects, *episode.subjects})
-            merged[place] = replace(merged[place], subjects=tuple(subjects))
-        else:
-            places[episode.text, episode.details] = len(merged)
-            merged.append(episode)
-    return merged
-
-
-NO_RESPONSE, RESPONDS, RESTARTED = "stopped responding", "responds again", "restarted"
-
-_SILENT = frozenset({FailureReason.REFUSED, VerdictReason.UNRESPONSIVE})
-"""The reasons with which an agent responds to nothing."""
+_REDUNDANT_EVENTS = frozenset(
+    {
+        Event.POLL_RECOVERED,
+        Event.HEALTHY,
+        Event.UNHEALTHY,
+        Event.RAFT_STATE,
+        Event.TERM,
+        Event.LEADER_FOUND,
+        Event.LEADER_LOST,
+        Event.LEADER_BACK,
+    }
+)
+"""The events that make no episode, because the verdict or the cluster status that follows says the same."""
 
 _POLL_REASONS = frozenset({VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR})
 """The reasons of verdicts that only repeat a failed poll."""
 
 
-class _Story:
-    """The episodes so far. One that goes on is found by its topic; its end removes it and adds another episode."""
+@dataclass(frozen=True, slots=True)
+class Outage:
+    """The polls of an agent fail."""
+
+    at: Instant
+    agent: AgentKey
+    source: str
+    detail: str
+    is_total: bool
+    """Whether the agent responds to nothing."""
+
+
+@dataclass(frozen=True, slots=True)
+class Recovery:
+    """The ``outage`` of an agent has ended."""
+
+    at: Instant
+    outage: Outage
+    has_restarted: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class NotReady:
+    """An agent responds, but is not ready."""
+
+    at: Instant
+    agent: AgentKey
+    verdict: Verdict
+
+
+@dataclass(frozen=True, slots=True)
+class ReadyAgain:
+    """The ``problem`` of an agent that was not ready has ended."""
+
+    at: Instant
+    problem: NotReady
+
+
+@dataclass(frozen=True, slots=True)
+class Restart:
+    """An agent has restarted, and no outage was seen that the restart would explain."""
+
+    at: Instant
+    agent: AgentKey
+
+
+@dataclass(frozen=True, slots=True)
+class LeaderChange:
+    """A cluster has a new leader. The cluster and the leaders are given by name."""
+
+    at: Instant
+    cluster: str
+    old_leader: str
+    new_leader: str
+
+
+@dataclass(frozen=True, slots=True)
+class MemberChange:
+    """A server that is not monitored has changed in gossip."""
+
+    at: Instant
+    member: str
+    kind: Event
+
+
+@dataclass(frozen=True, slots=True)
+class StatusChange:
+    """A cluster has a new status."""
+
+    at: Instant
+    event: ClusterEvent
+    worse_since: Instant | None
+    """When the previous status began, if that status was worse. None otherwise."""
+
+
+@dataclass(frozen=True, slots=True)
+class LoneEvent:
+    """An event that is related to no other event."""
+
+    at: Instant
+    event: PollEvent | CombinedEvent | OmittedEvents
+
+
+Episode = Outage | Recovery | NotReady | ReadyAgain | Restart | LeaderChange | MemberChange | StatusChange | LoneEvent
+
+
+def build_episodes(events: Iterable[DatedEvent], names: Names) -> list[Episode]:
+    """Join events into episodes. Both are ordered from the oldest to the newest."""
+    builder = _EpisodeBuilder(names)
+    for at, event in events:
+        builder.add(at, event)
+    return builder.episodes
+
+
+class _EpisodeBuilder:
+    """Collects episodes, and remembers those that a later event can change or end."""
 
     def __init__(self, names: Names) -> None:
-        self.episodes: list[Episode | None] = []
+        self.episodes: list[Episode] = []
         self._names = names
-        self._topics: dict[Hashable, int] = {}
-        self._reported: dict[Hashable, str] = {}
-        """What was last reported of each leader and member: all servers report the same change."""
+        self._outages: dict[AgentKey, Outage] = {}
+        self._recoveries: dict[AgentKey, Recovery] = {}
+        self._not_ready: dict[AgentKey, NotReady] = {}
+        self._statuses: dict[tuple[str, str], StatusChange] = {}
+        # Every server reports the same new leader and the same changed member. Only the first report counts.
+        self._leaders: dict[str, str] = {}
+        self._members: dict[tuple[str, str], Event] = {}
 
-    def add(self, at: Instant, line: Line) -> None:
-        """Add a line of the log."""
-        kind = line.fields.get("event", "")
-        # Many equal lines about different agents have become one, which names no agent.
-        rule = _RULES.get(kind) if line.agent or kind == CLUSTER_EVENT else None
-        (rule or _Story._add_line)(self, at, line)
+    def add(self, at: Instant, event: FleetEvent) -> None:
+        """Begin, change or end an episode."""
+        match event:
+            case PollEvent():
+                self._add_poll_event(at, event)
+            case VerdictEvent(agent, verdict):
+                self._add_verdict(at, agent, verdict)
+            case ClusterEvent():
+                self._change_status(at, event)
+            case CombinedEvent() | OmittedEvents():
+                self.episodes.append(LoneEvent(at, event))
 
-    def _begin(self, topic: Hashable, episode: Episode) -> None:
-        self._topics[topic] = len(self.episodes)
-        self.episodes.append(episode)
+    def _add_poll_event(self, at: Instant, event: PollEvent) -> None:
+        match event.change:
+            case Change(payload=FailedSource(source, failure)):
+                is_total = failure.reason is FailureReason.REFUSED
+                self._begin_outage(Outage(at, event.agent, source, failure.detail, is_total))
+            case Change(event=Event.AGENT_RECOVERED):
+                self._end_outage(at, event.agent)
+            case Change(event=Event.RESTARTED):
+                self._restart(at, event.agent)
+            case Change(payload=NewLeader() as leader):
+                self._change_leader(at, event.agent, leader)
+            case Change(event=kind, payload=ChangedMember(member)):
+                self._change_member(at, event.agent, member, kind)
+            case Change(event=kind) if kind not in _REDUNDANT_EVENTS:
+                self.episodes.append(LoneEvent(at, event))
 
-    def _find(self, topic: Hashable) -> Episode | None:
-        return self.episodes[self._topics[topic]] if topic in self._topics else None
-
-    def _change(self, topic: Hashable, text: str, details: str) -> None:
-        index = self._topics[topic]
-        episode = self.episodes[index]
-        self.episodes[index] = replace(episode, text=text, details=details) if episode else None
-
-    def _end(self, topic: Hashable) -> Episode | None:
-        episode = self._find(topic)
-        if episode:
-            self.episodes[self._topics.pop(topic)] = None
-        return episode
-
-    def _is_news(self, topic: Hashable, report: str) -> bool:
-        """Return whether no other server has reported the same before."""
-        before, self._reported[topic] = self._reported.get(topic), report
-        return before != report
-
-    # Rules.
-
-    def _add_line(self, at: Instant, line: Line) -> None:
-        is_first = line.fields.get("event") == Event.AGENT_UP
-        text = "first answered" if is_first else line.kind.message.removeprefix("agent ")
-        if line.agent:
-            self.episodes.append(Episode(at, (line.agent,), text, _details(line)))
+    def _add_verdict(self, at: Instant, agent: AgentKey, verdict: Verdict) -> None:
+        is_about_life = verdict.question is Question.LIVE
+        if verdict.ok and is_about_life:
+            self._end_outage(at, agent)
+        elif verdict.ok:
+            self._end_not_ready(at, agent)
+        elif is_about_life or verdict.reason in _POLL_REASONS:
+            is_total = verdict.reason is VerdictReason.UNRESPONSIVE
+            self._begin_outage(Outage(at, agent, HEALTH.name, verdict.message, is_total))
         else:
-            subject = f"{line.fields.get('agents', 'several')} agents"
-            self.episodes.append(Episode(at, (subject,), text, line.fields.get("names", "").replace(",", ", ")))
+            self._begin_not_ready(NotReady(at, agent, verdict))
 
-    def _omit(self, at: Instant, line: Line) -> None:
-        """Add nothing: another line is about the same episode."""
+    def _begin_outage(self, outage: Outage) -> None:
+        """Add an outage. If the agent has an outage already, only note that it has become total."""
+        ongoing = self._outages.get(outage.agent)
+        if ongoing is None:
+            self._outages[outage.agent] = outage
+            self.episodes.append(outage)
+        elif outage.is_total and not ongoing.is_total:
+            worsened = replace(outage, at=ongoing.at)
+            self._outages[outage.agent] = worsened
+            self._replace(ongoing, worsened)
 
-    def _start_failing(self, at: Instant, line: Line) -> None:
-        fields, topic = line.all_fields, ("polls", line.agent)
-        is_silent, before = fields.get("reason") in _SILENT, self._find(topic)
-        text = NO_RESPONSE if is_silent else f"failed a poll of {fields.get('source', 'health')}"
-        details = fields.get("detail") or fields.get("message", "")
-        if before is None:
-            self._begin(topic, Episode(at, (line.agent,), text, details))
-        elif is_silent and before.text != NO_RESPONSE:
-            self._change(topic, text, details)
+    def _end_outage(self, at: Instant, agent: AgentKey) -> None:
+        outage = self._outages.pop(agent, None)
+        if outage:
+            recovery = Recovery(at, outage)
+            self._recoveries[agent] = recovery
+            self._remove(outage)
+            self.episodes.append(recovery)
 
-    def _respond(self, at: Instant, line: Line) -> None:
-        before = self._end(("polls", line.agent))
-        if before:
-            text = f"{RESPONDS}, away for" if before.text == NO_RESPONSE else "answers all polls again after"
-            episode = Episode(at, (line.agent,), f"{text} {span_text(at.since(before.at))}", before.details)
-            self._begin(("return", line.agent), episode)
-
-    def _restart(self, at: Instant, line: Line) -> None:
-        self._respond(at, line)
-        topic = ("return", line.agent)
-        back = self._find(topic)
-        if back and back.text.startswith(RESPONDS) and at.since(back.at) < RESTART_SECONDS:
-            self._change(topic, back.text.replace(RESPONDS, RESTARTED), back.details)
+    def _restart(self, at: Instant, agent: AgentKey) -> None:
+        self._end_outage(at, agent)
+        recovery = self._recoveries.pop(agent, None)
+        if recovery and recovery.outage.is_total and at.since(recovery.at) < RESTART_SECONDS:
+            self._replace(recovery, replace(recovery, has_restarted=True))
         else:
-            self.episodes.append(Episode(at, (line.agent,), RESTARTED))
+            self.episodes.append(Restart(at, agent))
 
-    def _become_unready(self, at: Instant, line: Line) -> None:
-        fields, topic = line.all_fields, ("ready", line.agent)
-        if fields.get("reason") in _POLL_REASONS:
-            self._start_failing(at, line)
-        elif self._find(topic):
-            self._change(topic, "not ready", fields.get("message", ""))
+    def _begin_not_ready(self, problem: NotReady) -> None:
+        """Add the problem of an agent. If the agent has a problem already, only update its verdict."""
+        ongoing = self._not_ready.get(problem.agent)
+        if ongoing is None:
+            self._not_ready[problem.agent] = problem
+            self.episodes.append(problem)
         else:
-            self._begin(topic, Episode(at, (line.agent,), "not ready", fields.get("message", "")))
+            updated = replace(problem, at=ongoing.at)
+            self._not_ready[problem.agent] = updated
+            self._replace(ongoing, updated)
 
-    def _become_ready(self, at: Instant, line: Line) -> None:
-        before = self._end(("ready", line.agent))
-        if before:
-            text = f"ready again after {span_text(at.since(before.at))}"
-            self.episodes.append(Episode(at, (line.agent,), text, before.details))
+    def _end_not_ready(self, at: Instant, agent: AgentKey) -> None:
+        problem = self._not_ready.pop(agent, None)
+        if problem:
+            self._remove(problem)
+            self.episodes.append(ReadyAgain(at, problem))
 
-    def _change_leader(self, at: Instant, line: Line) -> None:
-        old, new = (self._names.find_server(line.agent, line.fields.get(name, "")) for name in ("from", "to"))
-        cluster = self._names.cluster_of(line.agent) or line.agent
-        if self._is_news(("leader", cluster), new):
-            self.episodes.append(Episode(at, (cluster,), f"leader changed from {old} to {new}"))
+    def _change_leader(self, at: Instant, reporter: AgentKey, leader: NewLeader) -> None:
+        cluster = self._names.cluster_of(reporter) or self._names.agent_name(reporter)
+        old_leader = self._names.server_name(reporter, leader.old_address)
+        new_leader = self._names.server_name(reporter, leader.new_address)
+        if self._leaders.get(cluster) != new_leader:
+            self._leaders[cluster] = new_leader
+            self.episodes.append(LeaderChange(at, cluster, old_leader, new_leader))
 
-    def _change_member(self, at: Instant, line: Line) -> None:
-        member, status = line.fields.get("member", ""), line.kind.message.removeprefix("member ")
-        cluster = self._names.cluster_of(line.agent)
-        # Of a monitored server, its own polls are better evidence.
-        if not self._names.find_agent(line.agent, member) and self._is_news((cluster, member), status):
-            self.episodes.append(Episode(at, (member,), f"{status} in gossip"))
+    def _change_member(self, at: Instant, reporter: AgentKey, member: str, kind: Event) -> None:
+        if self._names.is_monitored(reporter, member):  # The server's own polls are better evidence than gossip.
+            return
+        key = (self._names.cluster_of(reporter), member)
+        if self._members.get(key) is not kind:
+            self._members[key] = kind
+            self.episodes.append(MemberChange(at, member, kind))
 
-    def _change_cluster(self, at: Instant, line: Line) -> None:
-        fields = line.all_fields
-        cluster = cluster_name(fields.get("nomad_cluster", ""), fields.get("nomad_region", ""))
-        topic, state = ("cluster", cluster), fields.get("state", "")
-        before, old = self._find(topic), self._reported.get(topic, "")
-        self._reported[topic] = state
-        after = f" after {span_text(at.since(before.at))}" if before and _is_better(state, old) else ""
-        self._begin(topic, Episode(at, (cluster,), f"{line.kind.message}{after}", _voters(fields)))
+    def _change_status(self, at: Instant, event: ClusterEvent) -> None:
+        key = (event.name, event.region)
+        previous = self._statuses.get(key)
+        worse_since = None
+        if previous and _is_improvement(previous.event.status, event.status):
+            worse_since = previous.at
+        change = StatusChange(at, event, worse_since)
+        self._statuses[key] = change
+        self.episodes.append(change)
+
+    def _replace(self, old: Episode, new: Episode) -> None:
+        self.episodes = [new if episode is old else episode for episode in self.episodes]
+
+    def _remove(self, ended: Episode) -> None:
+        self.episodes = [episode for episode in self.episodes if episode is not ended]
 
 
-def _is_better(new: str, old: str) -> bool:
+def _is_improvement(old: ClusterStatus, new: ClusterStatus) -> bool:
     """Return whether a cluster has recovered from its ``old`` status, at least in part."""
-    order = list(ClusterStatus)
-    return new != ClusterStatus.UNKNOWN and order.index(ClusterStatus(new)) > order.index(ClusterStatus(old))
-
-
-_Rule = Callable[[_Story, Instant, Line], None]
-
-_RULES: Mapping[str, _Rule] = {
-    Event.POLL_FAILED: _Story._start_failing,
-    "not_live": _Story._start_failing,
-    Event.AGENT_RECOVERED: _Story._respond,
-    "live": _Story._respond,
-    Event.RESTARTED: _Story._restart,
-    "not_ready": _Story._become_unready,
-    "ready": _Story._become_ready,
-    Event.LEADER_CHANGED: _Story._change_leader,
-    CLUSTER_EVENT: _Story._change_cluster,
-    **dict.fromkeys((kind for kind in Event if kind.startswith("member_")), _Story._change_member),
-    # The verdict or the state of the cluster that follows says the same.
-    **dict.fromkeys((Event.POLL_RECOVERED, Event.HEALTHY, Event.UNHEALTHY, Event.RAFT_STATE, Event.TERM), _Story._omit),
-    **dict.fromkeys((Event.LEADER_FOUND, Event.LEADER_LOST, Event.LEADER_BACK), _Story._omit),
-}
-"""How the lines with each ``event`` are joined; any other line is an episode of its own."""
-
-_NO_DETAILS = frozenset({"event", "remedy", "state", "agent", "nomad_cluster"})
-"""Fields of a log line that the page shows elsewhere."""
-
-
-def _details(line: Line) -> str:
-    fields = line.all_fields
-    others = (f"{name.replace('_', ' ')} {value}" for name, value in fields.items() if name not in _NO_DETAILS)
-    return fields.get("message") or ", ".join(others)
-
-
-def _voters(fields: Mapping[str, str]) -> str:
-    """Return the numbers of voters in the line of a cluster, or the servers that conflict."""
-    if "names" in fields:
-        return f"servers {fields['names']}"
-    return f"{fields['healthy']} of {fields['voters']} voters healthy" if "voters" in fields else ""
+    worst_first = list(ClusterStatus)
+    return new is not ClusterStatus.UNKNOWN and worst_first.index(new) > worst_first.index(old)

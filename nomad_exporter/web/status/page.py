@@ -23,11 +23,12 @@ from nomad_exporter.web.site import (
     require_clusters,
     select_agents,
 )
-from nomad_exporter.web.status.episodes import ChangeRow, recent_changes
+from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.overview import Overview, Selection, build_overview
 from nomad_exporter.web.status.plain_text import render_text
+from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.rows import agent_facts
-from nomad_exporter.web.status.texts import Names, time_text
+from nomad_exporter.web.status.times import time_text
 from nomad_exporter.web.templates import render_html
 
 REFRESH_SECONDS = ("5", "15", "60")
@@ -63,14 +64,14 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         evaluations,
         _clusters(site, evaluations, now, is_complete=not named),
         selection,
-        site.known(),
+        site.fleet_state(),
         now,
         has_all="all" in request.query_params,
         has_clusters=not named,
         discoveries=() if named else site.discoveries_of(selection.clusters),
     )
     names = Names(entry.snapshot for entry in site.store.entries())
-    changes = recent_changes(site.recent_changes(), named, names, now)
+    changes = recent_changes(site.recent_events(), named, names, now)
     facts = _facts(site, evaluations, overview, now)
     if "text/html" in request.headers.get("accept", ""):
         page = _html(routes, site, request, overview, facts, changes, refresh, now)

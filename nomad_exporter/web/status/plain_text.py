@@ -13,8 +13,8 @@ from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
-from nomad_exporter.web.status.episodes import ChangeRow
 from nomad_exporter.web.status.overview import Overview, Selection
+from nomad_exporter.web.status.recent_changes import ChangeRow
 
 MAX_WIDTH = 120
 """The maximum width of the lines that no program reads."""
@@ -107,4 +107,4 @@ def _strips(overview: Overview, shared: Container[str]) -> Iterator[str]:
 
 
 def _change(row: ChangeRow) -> str:
-    return f"{row.ended.time} {row.subject} {row.message}{f' ({row.details})' if row.details else ''}"
+    return f"{row.at.time} {row.subject} {row.message}{f' ({row.details})' if row.details else ''}"

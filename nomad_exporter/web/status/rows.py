@@ -21,8 +21,9 @@ from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import humanize, poll_reason
+from nomad_exporter.web.status.names import cluster_name
 from nomad_exporter.web.status.strips import Strip
-from nomad_exporter.web.status.texts import Moment, age_text, cluster_name, moment, span_text, time_text
+from nomad_exporter.web.status.times import Moment, age_text, moment, span_text, time_text
 
 _POLL_ERROR = VerdictReason.POLL_ERROR
 

@@ -14,7 +14,7 @@ from nomad_exporter.changes.timeline import LEVELS, UNSEEN, Timeline
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.texts import span_text
+from nomad_exporter.web.status.times import span_text
 
 Texts = tuple[str, ...]
 """What the tones mean, the worst first."""

@@ -13,7 +13,8 @@ from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import FleetState, next_state
-from nomad_exporter.changes.log import MAX_EQUAL_LINES, MAX_LINES, MOMENT_SECONDS, WINDOW_SECONDS, ChangeLog
+from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
+from nomad_exporter.changes.log import ChangeLog
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
 from tests.support.schedules import Calls, recorded_log
@@ -100,7 +101,7 @@ def test_equal_lines_of_many_agents_become_one(log: ChangeLog, fleet: Fleet, rec
     for each in AGENTS:
         log.log_changes(each, [FAILED])
     assert [fields(record)["agent"] for record in records] == [each.name for each in AGENTS[:MAX_EQUAL_LINES]]
-    fleet.now += MOMENT_SECONDS
+    fleet.now += BURST_SECONDS
     log.check()
 
     assert records[-1].getMessage() == "poll failed"
@@ -136,7 +137,7 @@ def test_equal_verdicts_of_many_agents_become_one(
 ) -> None:
     fleet.snapshots = [dead(client(each.name)) for each in AGENTS]
     log.check()
-    fleet.now += MOMENT_SECONDS
+    fleet.now += BURST_SECONDS
     log.check()
 
     assert messages(records) == ["agent not ready"] * (MAX_EQUAL_LINES + 1)
@@ -197,7 +198,7 @@ def test_blocked_log_blocks_no_other_thread(log: ChangeLog, fleet: Fleet) -> Non
     assert len(records) == 2
 
 
-def test_news_ask_for_checks_until_no_line_waits(fleet):
+def test_checks_are_requested_until_no_line_waits(fleet):
     requests = Calls()
     log = ChangeLog(fleet.clock, fleet.update, requests)
     for each in AGENTS:
@@ -208,6 +209,6 @@ def test_news_ask_for_checks_until_no_line_waits(fleet):
     assert requests.number == 2
 
     for _ in range(5):
-        fleet.now += MOMENT_SECONDS
+        fleet.now += BURST_SECONDS
         log.check()
     assert requests.number == 3

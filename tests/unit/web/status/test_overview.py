@@ -19,7 +19,7 @@ from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, Selection, build_overview
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, FailedPoll
-from nomad_exporter.web.status.texts import Moment
+from nomad_exporter.web.status.times import Moment
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
 

@@ -11,9 +11,10 @@ import pytest
 from msgspec.structs import replace as replace_reading
 
 from nomad_exporter import __version__
-from nomad_exporter.agents.events import LineKind
+from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.fleet_state import DatedLine, FleetState, Line, next_state
+from nomad_exporter.changes.events import DatedEvent, PollEvent
+from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import FailureReason
@@ -21,7 +22,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.web.status.episodes import MAX_CHANGES
+from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 
@@ -34,13 +35,13 @@ BROWSER = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
 MARKUP = "<script>alert('\"&')</script>"
 
 
-def status(store: Store[Rendered], target: str = "/", changes: Sequence[DatedLine] = ()) -> Response:
+def status(store: Store[Rendered], target: str = "/", changes: Sequence[DatedEvent] = ()) -> Response:
     """Return the status page as a browser receives it."""
-    site = replace(site_of(store), recent_changes=lambda: changes)
+    site = replace(site_of(store), recent_events=lambda: changes)
     return handle(site, get(target, accept=BROWSER), NOW)
 
 
-def page_of(store: Store[Rendered], target: str = "/", changes: Sequence[DatedLine] = ()) -> str:
+def page_of(store: Store[Rendered], target: str = "/", changes: Sequence[DatedEvent] = ()) -> str:
     response = status(store, target, changes)
     assert response.status_code == 200, response.body
     return response.body.decode()
@@ -55,6 +56,10 @@ def text_of(page: str) -> str:
 def names_in(page: str) -> list[str]:
     """Return the names of the listed agents."""
     return re.findall(r'scope="row"><a href="[^"]*">([^<]*)', page)
+
+
+def upgrade(name: str, version: str, seconds_ago: float = 0.0) -> DatedEvent:
+    return DatedEvent(NOW + -seconds_ago, PollEvent(agent(name).key, Change(Event.VERSION_CHANGED, {"to": version})))
 
 
 def mixed() -> Store[Rendered]:
@@ -153,18 +158,19 @@ def test_further_problem_is_explained_on_the_page_of_the_agent() -> None:
 
 
 def test_recent_changes_are_listed_newest_first() -> None:
-    lines = [(NOW + float(-n), Line(LineKind("any"), {"to": str(n)}, "a1")) for n in range(MAX_CHANGES, -1, -1)]
+    lines = [upgrade("a1", str(n), seconds_ago=n) for n in range(MAX_CHANGES, -1, -1)]
     text = text_of(page_of(store_of(*SERVER), changes=lines))
 
-    assert "Details 2026-11-24 06:00:00Z , 0s ago a1 any to 0 2026-11-24 05:59:59Z , 1s ago a1 any to 1" in text
-    assert text.count("any to") == MAX_CHANGES
+    newest = "2026-11-24 06:00:00Z , 0s ago a1 version changed to 0"
+    assert f"Details {newest} 2026-11-24 05:59:59Z , 1s ago a1 version changed to 1" in text
+    assert text.count("version changed to") == MAX_CHANGES
 
 
 def test_page_of_an_agent_has_its_changes_only() -> None:
-    lines = [(NOW, Line(LineKind(f"change of {name}"), {}, name)) for name in ("c1", "s1")]
+    lines = [upgrade(name, f"version of {name}") for name in ("c1", "s1")]
     text = text_of(page_of(mixed(), "/?agent=s1", lines))
 
-    assert ("change of s1" in text, "change of c1" in text) == (True, False)
+    assert ("version of s1" in text, "version of c1" in text) == (True, False)
 
 
 def test_strip_has_the_time_since_the_last_change() -> None:
@@ -173,7 +179,7 @@ def test_strip_has_the_time_since_the_last_change() -> None:
         store.record(agent("a1"), replace_reading(reading, began=at))
         fleet_now = [entry.snapshot for entry in store.entries()]
         known = next_state(known, fleet_now, store.polled_clusters, at, Thresholds(max_age=9000.0))
-    site = replace(site_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), known=lambda: known)
+    site = replace(site_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), fleet_state=lambda: known)
     page = handle(site, get("/", accept=BROWSER), later).body.decode()
 
     assert "Last hour: not ready 12m, ready 1m for 11m" in text_of(page)
@@ -247,7 +253,7 @@ def test_texts_of_agents_are_escaped() -> None:
     store = Store((named,), render_agent)
     store.record(named, health(Health(plain=unhealthy, stale=unhealthy)))
     store.record(named, failed(SELF, FailureReason.DNS, MARKUP))
-    changes = [(NOW, Line(LineKind("any"), {"to": MARKUP}, MARKUP))]
+    changes = [DatedEvent(NOW, PollEvent(named.key, Change(Event.VERSION_CHANGED, {"to": MARKUP})))]
 
     page = page_of(store, changes=changes)
 

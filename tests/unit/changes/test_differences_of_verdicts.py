@@ -1,4 +1,4 @@
-"""Changes of verdicts, as log lines."""
+"""Changes of verdicts: which of them are events, and what is logged."""
 
 from __future__ import annotations
 
@@ -12,17 +12,10 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.fleet_state import (
-    LOGGED_QUESTIONS,
-    VERDICT_EVENTS,
-    FleetState,
-    KnownAgent,
-    KnownAgents,
-    Line,
-    changes,
-    next_state,
-    verdict_changes,
-)
+from nomad_exporter.changes.differences import find_differences, verdict_events
+from nomad_exporter.changes.events import FleetEvent
+from nomad_exporter.changes.fleet_state import FleetState, KnownAgent, KnownAgents, next_state
+from nomad_exporter.changes.lines import common_fields, line_fields, line_kind
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -40,28 +33,28 @@ def known(question: Question, reason: VerdictReason) -> KnownAgents:
     return {SERVER.agent.key: KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
 
 
-def lines_after(*steps: list[Snapshot], pause: float = 0.0) -> list[Line]:
-    """Return the lines of a fleet that goes through these snapshots, with a pause between them."""
+def events_after(*steps: list[Snapshot], pause: float = 0.0) -> list[FleetEvent]:
+    """Return the events of a fleet that goes through these snapshots, with a pause between them."""
     known = [FleetState()]
     for number, fleet in enumerate(steps):
         known.append(next_state(known[-1], fleet, (), AT + number * pause, THRESHOLDS))
-    return [line for before, after in pairwise(known) for line in changes(before, after)]
+    return [event for before, after in pairwise(known) for event in find_differences(before, after)]
 
 
 def changed(*steps: list[Snapshot], pause: float = 0.0) -> list[str]:
-    return describe(lines_after(*steps, pause=pause))
+    return describe(events_after(*steps, pause=pause))
 
 
-def describe(lines: Iterable[Line]) -> list[str]:
-    """Return event and reason of each line."""
-    return [f"{line.fields['event']} {line.fields['reason']}" for line in lines]
+def describe(events: Iterable[FleetEvent]) -> list[str]:
+    """Return the log fields ``event`` and ``reason`` of each event."""
+    return [f"{fields['event']} {fields['reason']}" for fields in map(line_fields, events)]
 
 
 def test_change_has_level_message_and_fields() -> None:
-    (line,) = lines_after([SERVER], [leaderless(SERVER)])
+    (event,) = events_after([SERVER], [leaderless(SERVER)])
 
-    assert (line.kind.level, line.kind.message) == (logging.WARNING, "agent not ready")
-    assert line.all_fields == {
+    assert (line_kind(event).level, line_kind(event).message) == (logging.WARNING, "agent not ready")
+    assert line_fields(event) == {
         "event": "not_ready",
         "reason": "no_leader",
         "agent": "s1",
@@ -69,20 +62,16 @@ def test_change_has_level_message_and_fields() -> None:
     }
 
 
-def test_every_logged_verdict_has_an_event() -> None:
-    assert set(VERDICT_EVENTS) == {(question, ok) for question in LOGGED_QUESTIONS for ok in (True, False)}
-
-
-def test_lines_that_differ_in_the_message_are_equal() -> None:
-    lines = [
-        line
+def test_events_that_differ_in_the_message_are_equal() -> None:
+    events = [
+        event
         for message in ("23s ago", "24s ago")
-        for line in verdict_changes(
+        for event in verdict_events(
             {}, {SERVER.agent.key: KnownAgent(SERVER.agent, {READY: Verdict(READY, NO_LEADER, message)})}
         )
     ]
 
-    assert lines[0].fields == lines[1].fields
+    assert common_fields(events[0]) == common_fields(events[1])
 
 
 @pytest.mark.parametrize(
@@ -101,12 +90,12 @@ def test_lines_that_differ_in_the_message_are_equal() -> None:
 def test_change_of_answer_or_reason_is_logged(
     question: Question, old: VerdictReason, new: VerdictReason, expected: list[str]
 ) -> None:
-    assert describe(verdict_changes(known(question, old), known(question, new))) == expected
+    assert describe(verdict_events(known(question, old), known(question, new))) == expected
 
 
 @pytest.mark.parametrize(("reason", "expected"), [(OK, []), (NO_LEADER, ["not_ready no_leader"]), (STALLED, [])])
 def test_first_verdict_is_logged_only_if_it_shows_a_problem(reason: VerdictReason, expected: list[str]) -> None:
-    assert describe(verdict_changes({}, known(READY, reason))) == expected
+    assert describe(verdict_events({}, known(READY, reason))) == expected
 
 
 def test_start_is_no_change() -> None:
@@ -162,7 +151,9 @@ def test_changed_thresholds_apply_at_once() -> None:
     fleet, strict = [client()], replace(THRESHOLDS, health_interval=0.1, max_age=0.3)
     before = next_state(FleetState(), fleet, (), AT, THRESHOLDS)
 
-    assert describe(changes(before, next_state(before, fleet, (), AT, strict))) == ["not_ready exporter_stalled"]
+    assert describe(find_differences(before, next_state(before, fleet, (), AT, strict))) == [
+        "not_ready exporter_stalled"
+    ]
 
 
 def test_verdicts_and_clusters_are_compared() -> None:
@@ -170,7 +161,10 @@ def test_verdicts_and_clusters_are_compared() -> None:
     before = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
     after = next_state(before, [leaderless(snapshot) for snapshot in fleet.values()], {"default"}, AT, THRESHOLDS)
 
-    assert [line.kind.message for line in changes(before, after)] == [*["agent not ready"] * 3, "no leader"]
+    assert [line_kind(event).message for event in find_differences(before, after)] == [
+        *["agent not ready"] * 3,
+        "no leader",
+    ]
 
 
 def test_repeated_health_is_not_evaluated_again():

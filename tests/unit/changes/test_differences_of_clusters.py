@@ -1,4 +1,4 @@
-"""Changes of the status of clusters, as log lines."""
+"""Changes of the status of clusters: which of them are events, and what is logged."""
 
 from __future__ import annotations
 
@@ -10,11 +10,13 @@ import pytest
 
 from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.fleet_state import CLUSTER_LINES, KnownClusters, Line, cluster_changes, update_clusters
+from nomad_exporter.changes.differences import cluster_events
+from nomad_exporter.changes.events import ClusterEvent
+from nomad_exporter.changes.fleet_state import KnownClusters, update_clusters
+from nomad_exporter.changes.lines import line_fields, line_kind
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.cluster import ClusterStatus
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (
     AT,
@@ -45,25 +47,25 @@ def clusters(fleet: Fleet, polled: str = "default") -> KnownClusters:
     return update_clusters({}, list(fleet.values()), {polled}, AT, THRESHOLDS)
 
 
-def lines_of(*fleets: Fleet, pause: float = 0.0) -> list[Line]:
-    """Return the lines of a cluster that goes through these states, which are evaluated with a pause between them."""
+def events_of(*fleets: Fleet, pause: float = 0.0) -> list[ClusterEvent]:
+    """Return the events of a cluster that goes through these states, which are evaluated with a pause between them."""
     thresholds = replace(THRESHOLDS, health_interval=1000.0)
     steps: list[KnownClusters] = [{}]
     for number, fleet in enumerate(fleets):
         at = AT + number * pause
         steps.append(update_clusters(steps[-1], list(fleet.values()), {"default"}, at, thresholds))
-    return [line for before, after in pairwise(steps) for line in cluster_changes(before, after)]
+    return [event for before, after in pairwise(steps) for event in cluster_events(before, after)]
 
 
 def messages(*fleets: Fleet, pause: float = 0.0) -> list[str]:
-    return [line.kind.message for line in lines_of(*fleets, pause=pause)]
+    return [line_kind(event).message for event in events_of(*fleets, pause=pause)]
 
 
 def test_line_has_labels_and_numbers() -> None:
-    (line,) = lines_of(HEALTHY, LOST)
+    (event,) = events_of(HEALTHY, LOST)
 
-    assert (line.kind.level, line.kind.message) == (logging.ERROR, "quorum lost")
-    assert line.all_fields == {
+    assert (line_kind(event).level, line_kind(event).message) == (logging.ERROR, "quorum lost")
+    assert line_fields(event) == {
         "event": "cluster_state",
         "state": "quorum_lost",
         "nomad_cluster": "default",
@@ -110,7 +112,7 @@ def test_lasting_lack_of_evidence_is_logged_once() -> None:
 
 
 def test_recovery_is_logged_at_info() -> None:
-    levels = [line.kind.level for line in lines_of(HEALTHY, NO_LEADER, HEALTHY, NO_TOLERANCE, HEALTHY)]
+    levels = [line_kind(event).level for event in events_of(HEALTHY, NO_LEADER, HEALTHY, NO_TOLERANCE, HEALTHY)]
 
     assert levels == [logging.ERROR, logging.INFO, logging.WARNING, logging.INFO]
 
@@ -130,24 +132,26 @@ def test_cluster_of_one_or_two_voters_does_not_warn(voters: int) -> None:
     fleet = cluster(voters)
     lost = {name: dead(each) for name, each in fleet.items()}
 
-    assert lines_of(fleet) == lines_of(expecting(voters, fleet)) == []
-    assert [line.kind for line in lines_of(lost, fleet)][1:] == [LineKind("quorum recovered")]
+    assert events_of(fleet) == events_of(expecting(voters, fleet)) == []
+    assert [line_kind(event) for event in events_of(lost, fleet)][1:] == [LineKind("quorum recovered")]
     unknown = {name: after_poll(each, HEALTH, UNRESOLVED) for name, each in fleet.items()}
-    levels = {line.kind.level for line in lines_of(unknown, fleet) if line.fields["state"] == "no_tolerance"}
+    levels = {
+        line_kind(event).level for event in events_of(unknown, fleet) if line_fields(event)["state"] == "no_tolerance"
+    }
     assert levels == {logging.INFO}
 
 
 def test_cluster_that_expects_a_third_voter_warns() -> None:
-    assert [line.kind.level for line in lines_of(expecting(3, cluster(2)))] == [logging.WARNING]
+    assert [line_kind(event).level for event in events_of(expecting(3, cluster(2)))] == [logging.WARNING]
 
 
 def test_conflict_names_the_servers_and_the_key() -> None:
     other = {f"x{n}": polled_server(n, self_answer(n, raft(7, 8, 9)), gossip(7, 8, 9), f"x{n}") for n in (7, 8, 9)}
 
-    (line,) = lines_of({**HEALTHY, **other})
-    assert line.kind.message == "clusters conflict"
-    assert (line.fields["agents"], line.fields["names"]) == ("6", "s1,s2,s3,x7,x8,…")
-    assert "set the key cluster" in line.fields["remedy"]
+    (event,) = events_of({**HEALTHY, **other})
+    assert line_kind(event).message == "clusters conflict"
+    assert (line_fields(event)["agents"], line_fields(event)["names"]) == ("6", "s1,s2,s3,x7,x8,…")
+    assert "set the key cluster" in line_fields(event)["remedy"]
 
 
 def test_removed_cluster_is_forgotten() -> None:
@@ -170,10 +174,6 @@ def test_clients_do_not_matter() -> None:
 def test_server_that_is_not_polled_yet_does_not_count() -> None:
     assert clusters({**HEALTHY, "s4": Snapshot(agent("s4"))}).keys() == clusters(HEALTHY).keys()
     assert clusters({"c1": client(), "s4": Snapshot(agent("s4"))}) == {}
-
-
-def test_every_status_has_its_lines() -> None:
-    assert list(CLUSTER_LINES) == list(ClusterStatus)
 
 
 def test_server_without_region_has_the_region_of_the_clients() -> None:

@@ -1,0 +1,71 @@
+"""The names by which the status page calls agents, clusters, and the servers that agents report."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.nomad.agent import AgentKey, shared_names, unique_name
+from nomad_exporter.nomad.sources import MEMBERS, SELF
+
+
+def cluster_name(name: str, region: str) -> str:
+    """Return the name and the region of a cluster, as in ``prod/east``. Omit a region that is empty or equal."""
+    if not region or region == name:
+        return name
+    return f"{name}/{region}"
+
+
+class Names:
+    """Looks up names in a fleet.
+
+    Two clusters may use the same address or gossip name. So a server is always looked up in the cluster of the
+    ``reporter``, the agent that mentioned the server.
+    """
+
+    def __init__(self, fleet: Iterable[Snapshot]) -> None:
+        self._snapshots = {snapshot.agent.key: snapshot for snapshot in fleet}
+        self.shared = shared_names(snapshot.agent for snapshot in self._snapshots.values())
+        """The names that agents of several clusters have."""
+        self._servers: dict[tuple[str, str], AgentKey] = {}
+        """The monitored servers, by cluster and gossip name, and also by cluster and RPC address."""
+        for key, snapshot in self._snapshots.items():
+            answer = snapshot[SELF].answer
+            if answer and answer.member:
+                self._servers[snapshot.agent.cluster, answer.member.name] = key
+                self._servers[snapshot.agent.cluster, answer.member.address] = key
+
+    def agent_name(self, agent: AgentKey) -> str:
+        """Return the name of an agent, with its cluster if another agent has the same name."""
+        return unique_name(agent, self.shared)
+
+    def cluster_of(self, agent: AgentKey) -> str:
+        """Return the name of an agent's cluster, or an empty text if a reload has removed the agent."""
+        snapshot = self._snapshots.get(agent)
+        if snapshot is None:
+            return ""
+        return cluster_name(snapshot.agent.cluster, snapshot.known_region)
+
+    def is_monitored(self, reporter: AgentKey, gossip_name: str) -> bool:
+        """Return whether the server with this name in gossip is one of the agents."""
+        return self._find_server(reporter, gossip_name) is not None
+
+    def server_name(self, reporter: AgentKey, address: str) -> str:
+        """Return the name of the server at an RPC address.
+
+        Prefer its name as an agent, then its name in gossip. Return the address if neither is known.
+        """
+        server = self._find_server(reporter, address)
+        if server:
+            return self.agent_name(server)
+        snapshot = self._snapshots.get(reporter)
+        gossip = snapshot[MEMBERS].answer if snapshot else None
+        if gossip is None:
+            return address
+        return next((member.name for member in gossip.members if member.address == address), address)
+
+    def _find_server(self, reporter: AgentKey, name_or_address: str) -> AgentKey | None:
+        if reporter not in self._snapshots:
+            return None
+        cluster, _ = reporter
+        return self._servers.get((cluster, name_or_address))

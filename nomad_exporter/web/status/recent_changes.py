@@ -1,0 +1,186 @@
+"""The table "Recent changes": the newest episodes, in words."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from nomad_exporter.agents.events import EVENTS, Event
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list, shorten
+from nomad_exporter.changes.events import (
+    AgentEvent,
+    ClusterEvent,
+    CombinedEvent,
+    DatedEvent,
+    FleetEvent,
+    OmittedEvents,
+    PollEvent,
+    VerdictEvent,
+)
+from nomad_exporter.changes.lines import line_kind
+from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.verdicts.quorum.state import VoterHealth
+from nomad_exporter.web.status.episodes import (
+    Episode,
+    LeaderChange,
+    LoneEvent,
+    MemberChange,
+    NotReady,
+    Outage,
+    ReadyAgain,
+    Recovery,
+    Restart,
+    StatusChange,
+    build_episodes,
+)
+from nomad_exporter.web.status.names import Names, cluster_name
+from nomad_exporter.web.status.times import Moment, moment, span_text
+
+MAX_CHANGES = 12
+"""The maximum number of rows in the table."""
+
+MERGE_SECONDS = 5.0
+"""The time within which episodes of several agents share one row if they read the same."""
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeRow:
+    """A row of the table. The ``message`` continues the ``subject``, as in "s1 restarted, away for 36s"."""
+
+    at: Moment
+    subject: str
+    message: str
+    details: str
+
+
+class _Wording(NamedTuple):
+    """An episode in words."""
+
+    subject: str
+    message: str
+    details: str = ""
+
+
+@dataclass(slots=True)
+class _MergedRow:
+    """A row to which further subjects can still be added."""
+
+    at: Instant
+    subjects: set[str]
+    message: str
+    details: str
+
+
+def recent_changes(
+    events: Iterable[DatedEvent], agents: Collection[AgentKey], names: Names, now: Instant
+) -> list[ChangeRow]:
+    """Return the rows of the table, the newest first. If ``agents`` are given, use only the events of these agents."""
+    if agents:
+        events = [dated for dated in events if _agent_of(dated.event) in agents]
+    rows = _merge(build_episodes(events, names), names)
+    return [
+        ChangeRow(moment(row.at, now), format_list(sorted(row.subjects)), row.message, row.details)
+        for row in reversed(rows[-MAX_CHANGES:])
+    ]
+
+
+def _agent_of(event: FleetEvent) -> AgentKey | None:
+    """Return the agent of an event, or None if the event is about a cluster or about several agents."""
+    match event:
+        case PollEvent() | VerdictEvent():
+            return event.agent
+        case OmittedEvents():
+            return event.subject
+        case ClusterEvent() | CombinedEvent():
+            return None
+
+
+def _merge(episodes: Iterable[Episode], names: Names) -> list[_MergedRow]:
+    """Return a row for each episode, except that episodes share a row if they differ only in their subject."""
+    rows = []
+    newest_rows: dict[tuple[str, str], _MergedRow] = {}
+    for episode in episodes:
+        subject, message, details = _describe(episode, names)
+        row = newest_rows.get((message, details))
+        if row and episode.at.since(row.at) < MERGE_SECONDS:
+            row.subjects.add(subject)
+        else:
+            row = _MergedRow(episode.at, {subject}, message, details)
+            newest_rows[message, details] = row
+            rows.append(row)
+    return rows
+
+
+def _describe(episode: Episode, names: Names) -> _Wording:
+    match episode:
+        case Outage(agent=agent, is_total=True):
+            return _Wording(names.agent_name(agent), "stopped responding", episode.detail)
+        case Outage(agent=agent):
+            return _Wording(names.agent_name(agent), f"failed a poll of {episode.source}", episode.detail)
+        case Recovery(outage=outage):
+            return _Wording(names.agent_name(outage.agent), _recovery_message(episode), outage.detail)
+        case NotReady(agent=agent):
+            return _Wording(names.agent_name(agent), "not ready", episode.verdict.message)
+        case ReadyAgain(problem=problem):
+            duration = span_text(episode.at.since(problem.at))
+            return _Wording(names.agent_name(problem.agent), f"ready again after {duration}", problem.verdict.message)
+        case Restart(agent=agent):
+            return _Wording(names.agent_name(agent), "restarted")
+        case LeaderChange():
+            return _Wording(episode.cluster, f"leader changed from {episode.old_leader} to {episode.new_leader}")
+        case MemberChange():
+            what_happened = EVENTS[episode.kind].message.removeprefix("member ")
+            return _Wording(episode.member, f"{what_happened} in gossip")
+        case StatusChange(event=event):
+            return _Wording(cluster_name(event.name, event.region), _status_message(episode), _status_details(event))
+        case LoneEvent():
+            return _describe_event(episode.event, names)
+
+
+def _recovery_message(recovery: Recovery) -> str:
+    duration = span_text(recovery.at.since(recovery.outage.at))
+    if recovery.has_restarted:
+        return f"restarted, away for {duration}"
+    if recovery.outage.is_total:
+        return f"responds again, away for {duration}"
+    return f"answers all polls again after {duration}"
+
+
+def _status_message(change: StatusChange) -> str:
+    message = line_kind(change.event).message
+    if change.worse_since is None:
+        return message
+    return f"{message} after {span_text(change.at.since(change.worse_since))}"
+
+
+def _status_details(event: ClusterEvent) -> str:
+    if event.conflict:
+        return f"servers {','.join(shorten(event.conflict.servers))}"
+    if event.voters:
+        return f"{event.voters.by_health[VoterHealth.HEALTHY]} of {event.voters.total} voters healthy"
+    return ""
+
+
+def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents, names: Names) -> _Wording:
+    match event:
+        case PollEvent():
+            return _Wording(names.agent_name(event.agent), _agent_message(event), _list_fields(event.change.fields))
+        case CombinedEvent():
+            subject = f"{len(event.agent_names)} agents"
+            return _Wording(subject, _agent_message(event.first), ", ".join(shorten(event.agent_names)))
+        case OmittedEvents():
+            details = f"of {event.event_name}, changes {event.count}"
+            return _Wording(names.agent_name(event.subject), line_kind(event).message, details)
+
+
+def _agent_message(event: AgentEvent) -> str:
+    """Return what happened to an agent, in words that can follow its name."""
+    if isinstance(event, PollEvent) and event.change.event is Event.AGENT_UP:
+        return "first answered"
+    return line_kind(event).message.removeprefix("agent ")
+
+
+def _list_fields(fields: Mapping[str, str]) -> str:
+    return ", ".join(f"{name} {value}" for name, value in fields.items())

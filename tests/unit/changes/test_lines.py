@@ -1,0 +1,36 @@
+"""The log lines of events."""
+
+from __future__ import annotations
+
+from nomad_exporter.changes.events import OmittedEvents, VerdictEvent
+from nomad_exporter.changes.fleet_state import LOGGED_QUESTIONS
+from nomad_exporter.changes.lines import CLUSTER_LINES, VERDICT_EVENTS, line_fields
+from nomad_exporter.verdicts.cluster import ClusterStatus
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict
+
+
+def test_every_logged_verdict_has_an_event() -> None:
+    assert set(VERDICT_EVENTS) == {(question, ok) for question in LOGGED_QUESTIONS for ok in (True, False)}
+
+
+def test_every_status_has_its_lines() -> None:
+    assert list(CLUSTER_LINES) == list(ClusterStatus)
+
+
+def test_fields_end_with_agent_message_and_cluster() -> None:
+    event = VerdictEvent(("lab", "s1"), Verdict(Question.READY, VerdictReason.NO_LEADER, "Any."))
+
+    assert list(line_fields(event).items()) == [
+        ("event", "not_ready"),
+        ("reason", "no_leader"),
+        ("agent", "s1"),
+        ("message", "Any."),
+        ("nomad_cluster", "lab"),
+    ]
+
+
+def test_default_cluster_is_not_named() -> None:
+    event = OmittedEvents(subject=("default", "s1"), event_name="term", count=7)
+
+    assert line_fields(event) == {"event": "truncated", "of": "term", "changes": "7", "agent": "s1"}

@@ -1,0 +1,210 @@
+"""The recent changes: how events are joined into episodes, and how the episodes read."""
+
+from __future__ import annotations
+
+import pytest
+
+from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.changes.events import (
+    ClusterEvent,
+    CombinedEvent,
+    Conflict,
+    DatedEvent,
+    OmittedEvents,
+    PollEvent,
+    VerdictEvent,
+    Voters,
+)
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import Member, Members
+from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.verdicts.cluster import ClusterStatus
+from nomad_exporter.verdicts.quorum.state import VoterHealth
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
+from tests.support.answers import agent
+from tests.support.pages import NOW, fleet, recorded
+
+
+def polled(
+    second: float, kind: Event, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
+) -> DatedEvent:
+    """Return the event of a poll. It has no log fields, so the episodes cannot depend on their texts."""
+    return DatedEvent(NOW + second, PollEvent(agent(name).key, Change(kind, payload=payload)))
+
+
+def poll_failed(second: float, source: str, reason: FailureReason) -> DatedEvent:
+    return polled(second, Event.POLL_FAILED, payload=FailedSource(source, Failure(reason, f"detail of {reason}")))
+
+
+def leader_changed(second: float, reporter: str, old_address: str, new_address: str) -> DatedEvent:
+    return polled(second, Event.LEADER_CHANGED, reporter, NewLeader(old_address, new_address))
+
+
+def live(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
+    return DatedEvent(NOW + second, VerdictEvent(agent("s1").key, Verdict(Question.LIVE, reason, f"Live: {reason}.")))
+
+
+def ready(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
+    return DatedEvent(NOW + second, VerdictEvent(agent("s1").key, Verdict(Question.READY, reason, f"Ready: {reason}.")))
+
+
+def cluster(second: float, status: ClusterStatus, **values) -> DatedEvent:
+    return DatedEvent(NOW + second, ClusterEvent(name="prod", region="east", status=status, **values))
+
+
+def names() -> Names:
+    """Return the names of a cluster of which two servers are monitored, as a1 and a2."""
+    store = fleet("a1", "a2")
+    for name, recording in (("a1", "s1-follower"), ("a2", "s2-leader")):
+        for source in (SELF, MEMBERS):
+            store.record(agent(name), recorded(source, f"2.0.5/healthy/{recording}"))
+    return Names(entry.snapshot for entry in store.entries())
+
+
+def server(number: int) -> Member:
+    """Return a recorded server as gossip knows it."""
+    answer = recorded(MEMBERS, "2.0.5/healthy/s1-follower").outcome
+    assert isinstance(answer, Members)
+    return next(member for member in answer.members if member.name.startswith(f"s{number}"))
+
+
+def rows(*events: DatedEvent) -> list[ChangeRow]:
+    """Return the rows of the table, the oldest first."""
+    return recent_changes(events, (), names(), NOW + 1000.0)[::-1]
+
+
+def texts(*events: DatedEvent) -> list[str]:
+    return [f"{row.subject} {row.message}" for row in rows(*events)]
+
+
+def details(*events: DatedEvent) -> list[str]:
+    return [row.details for row in rows(*events)]
+
+
+OUTAGE = (
+    poll_failed(0, "self", FailureReason.REFUSED),
+    ready(1, VerdictReason.UNRESPONSIVE),
+    live(3, VerdictReason.UNRESPONSIVE),
+)
+RESTARTED = polled(36, Event.RESTARTED)
+RECOVERED = polled(36, Event.AGENT_RECOVERED)
+
+
+def test_agent_that_is_down_is_one_episode() -> None:
+    assert texts(*OUTAGE) == ["s1 stopped responding"]
+    assert details(*OUTAGE) == ["detail of refused"]
+
+
+@pytest.mark.parametrize("events", [(RESTARTED, live(36), RECOVERED), (live(36), RECOVERED, RESTARTED)])
+def test_restart_is_one_episode_with_its_duration(events: tuple[DatedEvent, ...]) -> None:
+    assert texts(*OUTAGE, *events, ready(37)) == ["s1 restarted, away for 36s"]
+
+
+def test_agent_that_returns_without_a_restart_responds_again() -> None:
+    assert texts(*OUTAGE, live(90), polled(90, Event.AGENT_RECOVERED)) == ["s1 responds again, away for 1m"]
+
+
+def test_later_restart_is_another_episode() -> None:
+    assert texts(*OUTAGE, live(10), polled(500, Event.RESTARTED)) == ["s1 responds again, away for 10s", "s1 restarted"]
+
+
+def test_outage_explains_only_one_restart() -> None:
+    assert texts(*OUTAGE, RESTARTED, polled(50, Event.RESTARTED)) == ["s1 restarted, away for 36s", "s1 restarted"]
+
+
+def test_other_failure_names_the_source() -> None:
+    failed = poll_failed(0, "self", FailureReason.UNAUTHORIZED)
+
+    assert texts(failed) == ["s1 failed a poll of self"]
+    assert texts(failed, RECOVERED) == ["s1 answers all polls again after 36s"]
+    assert texts(failed, RESTARTED) == ["s1 answers all polls again after 36s", "s1 restarted"]
+
+
+def test_outage_that_becomes_total_keeps_its_beginning() -> None:
+    events = (poll_failed(0, "health", FailureReason.TIMEOUT), live(9, VerdictReason.UNRESPONSIVE))
+
+    assert texts(*events) == ["s1 stopped responding"]
+    assert texts(*events, live(30)) == ["s1 responds again, away for 30s"]
+
+
+def test_verdict_that_repeats_a_failed_poll_is_no_episode() -> None:
+    events = (poll_failed(0, "health", FailureReason.TLS), ready(1, VerdictReason.POLL_ERROR))
+
+    assert texts(*events) == ["s1 failed a poll of health"]
+
+
+def test_unready_agent_is_ready_again() -> None:
+    unready = [ready(0, VerdictReason.NO_LEADER), ready(2, VerdictReason.LEADER_UNREACHABLE)]
+
+    assert texts(*unready) == ["s1 not ready"]
+    assert texts(*unready, ready(5)) == ["s1 ready again after 5s"]
+    assert details(*unready, ready(5)) == ["Ready: leader_unreachable."]
+
+
+def test_new_leader_is_reported_once_and_by_name() -> None:
+    addresses = (server(1).address, server(2).address)
+
+    assert texts(leader_changed(0, "a1", *addresses), leader_changed(9, "a2", *addresses)) == [
+        "default/global leader changed from a1 to a2"
+    ]
+
+
+def test_server_that_is_not_monitored_has_its_name_in_gossip() -> None:
+    [text] = texts(leader_changed(0, "a1", server(1).address, server(3).address))
+
+    assert text.startswith("default/global leader changed from a1 to s3.")
+
+
+def test_member_is_reported_once_and_only_if_it_is_not_monitored() -> None:
+    events = [polled(0, Event.MEMBER_FAILED, name, ChangedMember("s9.global")) for name in ("a1", "a2")]
+    monitored = polled(0, Event.MEMBER_FAILED, "a2", ChangedMember(server(1).name))
+
+    assert texts(*events, monitored) == ["s9.global failed in gossip"]
+
+
+def test_equal_episodes_of_several_agents_are_merged() -> None:
+    assert texts(polled(0, Event.AGENT_UP, "c1"), polled(0, Event.AGENT_UP, "c2")) == ["c1, c2 first answered"]
+
+
+def test_cluster_has_the_duration_of_its_problem() -> None:
+    events = (cluster(0, ClusterStatus.NO_LEADER), cluster(4, ClusterStatus.OK), cluster(9, ClusterStatus.NO_LEADER))
+
+    assert texts(*events) == ["prod/east no leader", "prod/east cluster ok after 4s", "prod/east no leader"]
+
+
+def test_cluster_that_becomes_worse_has_no_duration() -> None:
+    events = (cluster(0, ClusterStatus.NO_TOLERANCE), cluster(4, ClusterStatus.QUORUM_LOST))
+
+    assert texts(*events) == ["prod/east no failure tolerance", "prod/east quorum lost"]
+
+
+def test_cluster_has_its_voters_or_its_conflicting_servers() -> None:
+    voters = Voters(3, {VoterHealth.HEALTHY: 2}, quorum_size=2)
+    impaired = cluster(0, ClusterStatus.NO_TOLERANCE, voters=voters)
+    conflicting = cluster(9, ClusterStatus.CONFLICTING, voters=voters, conflict=Conflict(("s1", "x1"), "Any."))
+
+    assert details(impaired, conflicting) == ["2 of 3 voters healthy", "servers s1,x1"]
+
+
+def test_combined_event_has_the_number_of_agents() -> None:
+    agent_names = tuple(f"c{number}" for number in range(1, 41))
+    combined = DatedEvent(NOW, CombinedEvent(live(0, VerdictReason.UNRESPONSIVE).event, agent_names))
+
+    assert texts(combined) == ["40 agents not live"]
+    assert details(combined) == ["c1, c2, c3, c4, c5, …"]
+
+
+def test_omitted_events_are_counted() -> None:
+    omitted = DatedEvent(NOW, OmittedEvents(subject=agent("s1").key, event_name="term", count=7))
+
+    assert texts(omitted) == ["s1 further changes omitted"]
+    assert details(omitted) == ["of term, changes 7"]
+
+
+def test_event_of_a_removed_agent_keeps_its_addresses() -> None:
+    assert texts(leader_changed(0, "gone", "10.0.0.1:4647", "10.0.0.2:4647")) == [
+        "gone leader changed from 10.0.0.1:4647 to 10.0.0.2:4647"
+    ]
