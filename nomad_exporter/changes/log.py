@@ -69,11 +69,11 @@ class ChangeLog:
             self._state = self._update(before, now)
             self._add(list(find_differences(before, self._state)))
         finally:
-            self._write_expired(now)
+            self._write_due(now, due_by=now.monotonic)
 
     def flush(self) -> None:
         """Log all held events, and the numbers of omitted events, without waiting until they are due."""
-        self._write_expired(Instant(self._clock().wall, math.inf))
+        self._write_due(self._clock(), due_by=math.inf)
 
     def recent_events(self) -> list[DatedEvent]:
         """Return the newest logged events, the oldest first."""
@@ -94,10 +94,11 @@ class ChangeLog:
                     self._recent.append(DatedEvent(now, event))
         _write(admitted)
 
-    def _write_expired(self, now: Instant) -> None:
+    def _write_due(self, now: Instant, due_by: float) -> None:
+        """Log what the limits release by the monotonic time ``due_by``."""
         with self._lock:
-            combined = self._combiner.expire(now.monotonic)
-            omitted = self._rate_limiter.expire(now.monotonic)
+            combined = self._combiner.expire(due_by)
+            omitted = self._rate_limiter.expire(due_by)
             events: list[FleetEvent] = [*combined, *omitted]
             self._recent.extend(DatedEvent(now, event) for event in events)
             has_bursts = self._combiner.has_bursts

@@ -152,6 +152,14 @@ def test_lines_that_wait_are_written_at_the_stop(log: ChangeLog, records: list[l
     assert fields(records[-1])["agents"] == "407"
 
 
+def test_flushed_events_have_the_time_of_the_flush(log: ChangeLog, fleet: Fleet) -> None:
+    for agent in AGENTS:
+        log.log_changes(agent, [FAILED])
+    log.flush()
+
+    assert log.recent_events()[-1].at == fleet.now
+
+
 def test_no_line_of_several_threads_is_lost(log: ChangeLog, records: list[logging.LogRecord]) -> None:
     def log_some(first: int) -> None:
         for each in AGENTS[first::4]:
