@@ -1,111 +1,74 @@
-"""The command ``nomad-exporter``."""
-
-# Heavy modules are imported late, so that --help, --version, errors in settings and ``check`` are fast.
+"""The entry point of ``nomad-exporter``: parses the command line, and runs the exporter or a subcommand."""
 
 from __future__ import annotations
 
-import os
 import platform
-import signal
-import socket
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import cache, partial
-from pathlib import Path
-from types import FrameType
-from typing import TYPE_CHECKING, Any, NoReturn
+from dataclasses import dataclass
+from typing import Any, NoReturn
 
 import click
 
 from nomad_exporter import __version__
 from nomad_exporter.base import logs
-from nomad_exporter.base.text import format_list, printable
-from nomad_exporter.cli.options import (
-    CONTEXT,
-    EPILOG,
-    ERRORS,
-    GroupedHelp,
-    from_context,
-    options,
-    print_error,
-    print_warnings,
-)
-from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.file import File
-from nomad_exporter.config.load import load_config, read_file
-from nomad_exporter.config.model import Config
-from nomad_exporter.config.raw import RawSettings, locate
-from nomad_exporter.config.task import GetNodeName
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.cli import process
+from nomad_exporter.cli.errors import ERRORS, print_error
+from nomad_exporter.cli.exporter import run_exporter
+from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
+from nomad_exporter.cli.options import from_context, options
 from nomad_exporter.verdicts.reasons import Question
-
-if TYPE_CHECKING:
-    from nomad_exporter.config.watch import FileWatch
 
 USAGE_ERROR = 2
 INTERNAL_ERROR = 70
 
 
-LIBRARY_VARIABLES = (
-    *("PROMETHEUS_MULTIPROC_DIR", "prometheus_multiproc_dir"),  # prometheus_client: a file for each metric
-    *("PROMETHEUS_DISABLE_CREATED_SERIES", "PROMETHEUS_LEGACY_NAME_VALIDATION"),  # prometheus_client
-    *("WEB_CONCURRENCY", "FORWARDED_ALLOW_IPS"),  # uvicorn
-    *("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"),  # requests
-    "SSLKEYLOGFILE",  # urllib3: a file with the keys of all TLS connections
-    "PYTHONASYNCIODEBUG",  # uvloop
-)
-"""Variables that libraries read, and that other software leaves in the environment of a pod or an image."""
-
-
 @dataclass(frozen=True, slots=True)
 class LazyCommand:
-    """A command that ``load`` imports when the command runs, and its line in the help."""
+    """A subcommand that is imported only when it runs, so that ``--help`` and the other commands start fast."""
 
     load: Callable[[], click.Command]
     title: str
+    """The line about the subcommand in the help."""
 
 
-def _check() -> click.Command:
+def _load_check() -> click.Command:
     from nomad_exporter.cli.check.command import command
 
     return command()
 
 
-def _demo() -> click.Command:
+def _load_demo() -> click.Command:
     from nomad_sim.command import command
 
     return command()
 
 
 COMMANDS: Mapping[str, LazyCommand] = {
-    "check": LazyCommand(_check, "Check agents once, without a running exporter."),
-    "demo": LazyCommand(_demo, "Run a simulated cluster."),
+    "check": LazyCommand(_load_check, "Check agents once, without a running exporter."),
+    "demo": LazyCommand(_load_demo, "Run a simulated cluster."),
 }
 
-_MEANT: Mapping[str, str] = {
+_COMMAND_SUGGESTIONS: Mapping[str, str] = {
     **{name: name for name in COMMANDS},
     **{name: f"--{name}" for name in ("help", "version")},
     **{name: f"check {name}" for name in (*Question, "health")},
 }
-"""What to type for each word that users take for a command."""
+"""The words that users try as a subcommand, each with what they must type."""
 
 
 def main() -> NoReturn:
-    """Run the command and exit: 0 after a clean stop, 2 and one line on standard error if a setting is wrong."""
-    _open_standard_streams()
+    """Run the command and exit.
+
+    The exit code is 0 after a clean stop. If a setting is wrong, print one line on standard error and exit with 2.
+    """
+    process.open_standard_streams()
     logs.set_up_early()
-    # Before the first library is imported: some read their variables at the import.
-    for name in LIBRARY_VARIABLES:
-        os.environ.pop(name, None)
-    for number in (signal.SIGTERM, signal.SIGINT):
-        # The kernel ignores the default action in process 1, which is the command in a container.
-        signal.signal(number, _exit_by_signal if os.getpid() == 1 else signal.SIG_DFL)
-    # SIGHUP would end the process; blocked, it waits until the exporter serves and can reload.
-    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
+    process.remove_library_variables()
+    process.set_up_signals()
     try:
         code = _run(sys.argv[1:])
-    except Exception as error:  # noqa: BLE001  # The outermost function: no traceback may reach a user.
+    except Exception as error:  # noqa: BLE001  # This is the outermost function, and no traceback may reach a user.
         print_error(error)
         code = USAGE_ERROR if isinstance(error, ERRORS) else INTERNAL_ERROR
     sys.exit(code)
@@ -113,7 +76,7 @@ def main() -> NoReturn:
 
 def _run(arguments: Sequence[str]) -> int:
     """Run the command line and return the exit code."""
-    code: int = command().main([*arguments], prog_name="nomad-exporter", standalone_mode=False)
+    code: int = command().main(list(arguments), prog_name="nomad-exporter", standalone_mode=False)
     return code
 
 
@@ -126,11 +89,11 @@ def command() -> click.Group:
         ["--config.auto-reload", "auto_reload"], is_flag=True, help="Reload the configuration file when it changes."
     )
     version = f"nomad-exporter, version {__version__} (python {platform.python_version()})"
-    exporter = _Exporter(
+    exporter = _ExporterCommand(
         "nomad-exporter",
-        callback=click.pass_context(_command),
+        callback=click.pass_context(_run_unless_subcommand),
         invoke_without_command=True,
-        subcommand_metavar="".join(f"| {name} … " for name in COMMANDS).strip(),
+        subcommand_metavar=" ".join(f"| {name} …" for name in COMMANDS),
         params=[*options(), check, auto_reload],
         help="Prometheus exporter and health bridge for HashiCorp Nomad agents.",
         epilog=EPILOG,
@@ -139,121 +102,45 @@ def command() -> click.Group:
     return click.version_option(__version__, message=version)(exporter)
 
 
-class _Exporter(click.Group, GroupedHelp):
-    """The exporter and its commands, which are imported when they run."""
+def _run_unless_subcommand(
+    context: click.Context, only_check: bool = False, auto_reload: bool = False, **_: Any
+) -> int:
+    # click calls the callback of a group before a subcommand, too.
+    if context.invoked_subcommand:
+        return 0
+    process.exit_cleanly_on_signals()
+    return run_exporter(from_context(context), only_check=only_check, auto_reload=auto_reload)
+
+
+class _ExporterCommand(click.Group, HelpfulCommand):
+    """The command of the exporter, with its lazy subcommands."""
 
     def list_commands(self, _: click.Context) -> list[str]:
         return list(COMMANDS)
 
     def get_command(self, _: click.Context, name: str) -> click.Command | None:
-        return COMMANDS[name].load() if name in COMMANDS else None
+        if name not in COMMANDS:
+            return None
+        return COMMANDS[name].load()
 
     def format_commands(self, _: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):
-            formatter.write_dl([(name, lazy.title) for name, lazy in COMMANDS.items()])
+            formatter.write_dl([(name, subcommand.title) for name, subcommand in COMMANDS.items()])
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the settings, or pass them to the command that follows them: a command reads its own settings."""
+        """Parse the flags. If a subcommand follows the flags, move them behind it, because it reads its own flags."""
         try:
-            _, rest, _ = self.make_parser(ctx).parse_args([*args])
+            _, after_flags, _ = self.make_parser(ctx).parse_args(list(args))
         except click.NoSuchOption:
-            rest = []
-        if not rest:
+            after_flags = []  # The base class explains the unknown option.
+        if not after_flags:
             return super().parse_args(ctx, args)
-        name, *arguments = rest
+        flags = args[: -len(after_flags)]
+        name, *arguments = after_flags
         if name not in COMMANDS:
-            self.refuse_stray(ctx, args, name, _MEANT)
-        return _COMMANDS_ONLY.parse_args(ctx, [name, *args[: len(args) - len(rest)], *arguments])
+            self.reject_stray(ctx, args, name, _COMMAND_SUGGESTIONS)
+        return _GROUP_WITHOUT_OPTIONS.parse_args(ctx, [name, *flags, *arguments])
 
 
-_COMMANDS_ONLY = click.Group("nomad-exporter")
-"""A group that parses the name of a command and no settings."""
-
-
-def _command(context: click.Context, only_check: bool = False, auto_reload: bool = False, **_: Any) -> int:
-    if context.invoked_subcommand:
-        return 0
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, _stop_early)
-    raw = from_context(context)
-    # Created before the file is loaded, so that no change is missed.
-    watch = _watch(raw.file) if auto_reload else None
-    # The node name is requested once, so that a reload does not rename the agent.
-    load = partial(_load_config, raw, socket.gethostname(), cache(_node_name))
-    file = read_file(raw)
-    config = load(file)
-    try:
-        if only_check:
-            return _check_config(config, file)
-        # The entries of thousands of agents would take memory for as long as the exporter runs.
-        file = replace(file, agents=None)
-        from nomad_exporter.app.exporter import run
-
-        return run(config, load, watch)
-    except ConfigError as error:
-        raise locate(error, raw, file) from None
-
-
-def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, content: File | None = None) -> Config:
-    """Return the configuration for a start, a reload or ``--config.check``. Raises ConfigError or DocumentError.
-
-    In addition to ``load_config``, check the path of the metrics against the routes, which ``config`` does not know.
-    """
-    file = content or read_file(raw)
-    config = load_config(raw, host_name, get_node_name, file)
-    from nomad_exporter.app.listeners import check_telemetry_path
-
-    try:
-        check_telemetry_path(config.server)
-    except ConfigError as error:
-        raise locate(error, raw, file) from None
-    return config
-
-
-def _check_config(config: Config, file: File) -> int:
-    from nomad_exporter.config.credentials import check_credentials
-    from nomad_exporter.config.web_current import load_web_config
-
-    about_tokens = check_credentials(config.agents, file.agents)
-    about_tokens += check_credentials([seed.agent for seed in config.seeds], file.seeds)
-    web = load_web_config(config.server.web_config_file)
-    print_warnings((*config.warnings, *dict.fromkeys(about_tokens), *web.errors, *web.warnings))
-    seeds = [f"the region of {seed.agent.address}" for seed in config.seeds]
-    agents = format_list([*seeds, *(f"{agent.name} at {agent.address}" for agent in config.agents)])
-    summary = f"monitoring {agents}; serving on {', '.join(map(str, config.server.listen))}"
-    click.echo(printable(f"Configuration is valid: {summary}."))
-    return 0
-
-
-def _watch(file: Path | None) -> FileWatch:
-    if file is None:
-        raise click.UsageError("--config.auto-reload requires --config.file")
-    from nomad_exporter.config.watch import FileWatch
-
-    return FileWatch(file)
-
-
-def _node_name(agent: Agent) -> str:
-    from nomad_exporter.nomad.naming import node_name
-
-    return node_name(agent)
-
-
-def _open_standard_streams() -> None:
-    """Open the null device for each standard stream that the caller closed."""
-    # Otherwise a socket would get the number of the closed stream, and prints would go into the socket.
-    for number in range(3):
-        try:
-            os.fstat(number)
-        except OSError:
-            os.open(os.devnull, os.O_RDWR)
-
-
-def _exit_by_signal(number: int, _: FrameType | None) -> NoReturn:
-    """Exit at once, with the exit code that a shell reports for a process that the signal ended."""
-    os._exit(128 + number)
-
-
-def _stop_early(_: int, __: FrameType | None) -> NoReturn:
-    """Exit cleanly on a signal that arrives before the server handles signals."""
-    sys.exit(0)
+_GROUP_WITHOUT_OPTIONS = click.Group("nomad-exporter")
+"""Parses the name of a subcommand. Unlike the exporter's command, it reads no settings from the environment."""

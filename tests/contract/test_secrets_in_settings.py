@@ -12,7 +12,7 @@ import pytest
 import trustme
 
 from nomad_exporter.cli.entry import command
-from nomad_exporter.cli.options import print_error
+from nomad_exporter.cli.errors import print_error
 from nomad_exporter.config.settings import AGENT, SETTINGS
 from nomad_exporter.config.web_file import SECTIONS
 from tests.contract.test_secrets import visible_text

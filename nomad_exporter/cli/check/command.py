@@ -19,16 +19,10 @@ import click
 
 from nomad_exporter.base import clock
 from nomad_exporter.base.text import list_known
-from nomad_exporter.cli.options import (
-    CONTEXT,
-    EPILOG,
-    GroupedHelp,
-    Value,
-    from_context,
-    options,
-    print_error,
-    print_warnings,
-)
+from nomad_exporter.cli.errors import print_error, print_warnings
+from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
+from nomad_exporter.cli.options import from_context, options
+from nomad_exporter.cli.values import Value
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.file import AgentEntries, File
@@ -91,7 +85,7 @@ def command() -> click.Command:
     )
 
 
-class _Command(GroupedHelp):
+class _Command(HelpfulCommand):
     """The command; an error in its settings, or of its own, ends it with ``UNKNOWN``."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -104,7 +98,7 @@ class _Command(GroupedHelp):
         values, rest, _ = self.make_parser(ctx).parse_args([*args])
         for text in (values.get("question"), *rest):
             if isinstance(text, str) and text not in QUESTIONS and not {*args} & {*ctx.help_option_names}:
-                self.refuse_stray(ctx, args, text, {name: f"check {name}" for name in QUESTIONS})
+                self.reject_stray(ctx, args, text, {name: f"check {name}" for name in QUESTIONS})
 
     def invoke(self, ctx: click.Context) -> Any:
         with _unknown_after_error():

@@ -15,8 +15,9 @@ import click
 import pytest
 
 from nomad_exporter import __version__
-from nomad_exporter.cli.entry import COMMANDS, LIBRARY_VARIABLES, command
+from nomad_exporter.cli.entry import COMMANDS, command
 from nomad_exporter.cli.options import help_text
+from nomad_exporter.cli.process import LIBRARY_VARIABLES
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
@@ -705,7 +706,7 @@ def test_help_lists_commands(name: str, capsys: pytest.CaptureFixture[str]) -> N
 @pytest.mark.parametrize(
     ("patched", "arguments", "code"),
     [
-        pytest.param("cli.entry.load_config", [], 70, id="exporter"),
+        pytest.param("cli.exporter.load_config", [], 70, id="exporter"),
         pytest.param("cli.entry._run", ["check"], 70, id="outside of check"),
         pytest.param("cli.check.command.load_config", ["check"], 3, id="check"),
     ],

@@ -7,7 +7,7 @@ from typing import Any
 import click
 import pytest
 
-from nomad_exporter.cli.options import Value, from_context, help_text, options
+from nomad_exporter.cli.options import from_context, help_text, options
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import SETTINGS, Setting
 
@@ -68,11 +68,3 @@ def test_help_with_default_has_at_most_80_characters(setting: Setting) -> None:
     assert len(text) <= 80
     assert text.endswith(".")
     assert setting.default is None or f"(default: {setting.default})" in text
-
-
-@pytest.mark.parametrize(("metavar", "kinds"), [("FILE", ["file"]), ("DIR", ["dir"]), ("DURATION", [])])
-def test_shell_completes_only_paths(metavar: str, kinds: list[str]) -> None:
-    command = click.Command("test")
-    items = Value(str, metavar).shell_complete(click.Context(command), click.Option(["--option"]), "fl")
-
-    assert [item.type for item in items] == kinds

@@ -9,7 +9,7 @@ import pytest
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.cli import entry
-from nomad_exporter.cli.options import ERRORS
+from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.nomad.sources import Reply
 from tests.support.discovery import Watcher
 from tests.support.pages import NOW, get, handle

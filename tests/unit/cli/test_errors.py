@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 import pytest
 
-from nomad_exporter.cli.options import print_error
+from nomad_exporter.cli.errors import print_error
 from nomad_exporter.config.errors import ConfigError, DocumentError
 
 
@@ -34,6 +34,6 @@ def test_internal_error_has_its_location_and_no_message(capsys: pytest.CaptureFi
     out, err = capsys.readouterr()
     assert out == ""
     assert err.startswith(
-        "nomad-exporter: internal error, please report it: RuntimeError in tests/unit/cli/test_options_errors.py:"
+        "nomad-exporter: internal error, please report it: RuntimeError in tests/unit/cli/test_errors.py:"
     )
     assert "hidden-1" not in err

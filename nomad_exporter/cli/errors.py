@@ -1,0 +1,52 @@
+"""How the commands print errors and warnings: one line each, on standard error, and without secrets."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable
+
+import click
+
+from nomad_exporter.base.stacks import format_stack
+from nomad_exporter.base.text import printable
+from nomad_exporter.config.errors import ConfigError, DocumentError
+from nomad_exporter.config.quoting import mask_unless_word
+
+ERRORS = (click.ClickException, ConfigError, DocumentError)
+"""The exceptions for a wrong command line or a wrong setting. Any other exception is an internal error."""
+
+_QUOTED_ARGUMENT = re.compile(
+    r"(?<=^No such command ').*(?='\.)|(?<=^No such option ').*(?='\.)"
+    r"|(?<=^Got unexpected extra argument \().*(?=\))|(?<=^Got unexpected extra arguments \().*(?=\))"
+    r"|(?<=\]': ').*(?=' is not one of )",
+    re.DOTALL,
+)
+"""Matches an unexpected argument in click's error messages.
+
+After a space too many, as in ``--nomad.token-file= SECRET``, that argument can be a secret.
+"""
+
+
+def print_error(error: Exception) -> None:
+    """Print one line: the message of one of the ``ERRORS``, or the type and the stack of an internal error."""
+    one_line = " ".join(_describe(error).split())
+    _print_line(one_line)
+
+
+def print_warnings(warnings: Iterable[str]) -> None:
+    """Print one line for each warning."""
+    for warning in warnings:
+        _print_line(warning)
+
+
+def _print_line(text: str) -> None:
+    print(f"nomad-exporter: {printable(text)}", file=sys.stderr)
+
+
+def _describe(error: Exception) -> str:
+    if isinstance(error, click.ClickException):
+        return _QUOTED_ARGUMENT.sub(lambda match: mask_unless_word(match[0]), error.format_message())
+    if isinstance(error, ERRORS):
+        return str(error)
+    return f"internal error, please report it: {type(error).__name__} in {format_stack(error)}"
