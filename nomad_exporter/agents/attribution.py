@@ -1,7 +1,8 @@
-"""Attribution: whether an answer from the address of a discovered agent is that agent's answer.
+"""Attribution: whether an answer from the address of a discovered agent really comes from that agent.
 
-Addresses get reused, shared and moved. Only ``/v1/agent/self`` has an ID, so it decides for all sources: once another
-agent has answered it, every answer from the address is discarded until the discovered agent answers it again.
+Addresses get reused, shared and moved. Only ``/v1/agent/self`` reports an ID, so ``self`` decides for all sources. Once
+another agent has answered ``self``, every answer from the address is discarded until the discovered agent answers
+``self`` again.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.nomad.agent import Agent, Registration
+from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 
@@ -20,7 +21,7 @@ OTHER_AGENT = Failure(FailureReason.OTHER_AGENT, "an agent with another ID answe
 
 
 def is_answer_of(registration: Registration, answer: AgentSelf) -> bool:
-    """Return whether ``answer`` can be that of the registered agent. A missing ID is no mismatch."""
+    """Return whether ``answer`` can come from the registered agent. A missing ID is not a mismatch."""
     if registration.role not in answer.roles:
         return False
     if registration.role is Role.CLIENT:
@@ -32,18 +33,19 @@ def is_answer_of(registration: Registration, answer: AgentSelf) -> bool:
     return member.name == registration.name and not has_other_id
 
 
-def attribute(before: Snapshot, reading: Reading[Any]) -> tuple[Snapshot, Reading[Any]]:
-    """Return the snapshot with who answers at its address, and the reading with a failure if that is another agent."""
+def attribute(snapshot: Snapshot, reading: Reading[Any]) -> tuple[Snapshot, Reading[Any]]:
+    """Return the snapshot and the reading after checking which agent answers at the address.
+
+    The snapshot records whether another agent answers. While another agent does, the failure ``OTHER_AGENT`` replaces
+    the answer in the reading.
+    """
     answer = reading.outcome
     if isinstance(answer, Failure):
-        return before, reading
-    snapshot = before
-    if isinstance(answer, AgentSelf) and before.agent.is_discovered:
-        snapshot = replace(before, other_agent=None if _is_own(before.agent, answer) else answer)
+        return snapshot, reading
+    if isinstance(answer, AgentSelf) and snapshot.agent.is_discovered:
+        registration = snapshot.agent.registration
+        is_expected_agent = registration is None or is_answer_of(registration, answer)
+        snapshot = replace(snapshot, other_agent=None if is_expected_agent else answer)
     if snapshot.other_agent is None:
         return snapshot, reading
     return snapshot, replace(reading, outcome=OTHER_AGENT, node_name=None)
-
-
-def _is_own(agent: Agent, answer: AgentSelf) -> bool:
-    return agent.registration is None or is_answer_of(agent.registration, answer)

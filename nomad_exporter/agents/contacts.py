@@ -1,4 +1,8 @@
-"""The last contacts that autopilot reports."""
+"""Autopilot's last contacts: whether autopilot has really heard from a server, or only repeats an old value.
+
+If a server hangs, autopilot repeats the server's last contact to the nanosecond. It also calls the server healthy until
+gossip notices the failure, which takes half a minute.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +13,14 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.models import Autopilot
 
 REPEATED_SECONDS = 5.0
-"""The time after which a repeated value is no evidence; autopilot asks every server for a new one every two seconds."""
+"""A last contact that stays the same for this long is outdated. Autopilot asks every server every two seconds."""
 
-
-_LEADER = "0s"
+_CONTACT_OF_LEADER = "0s"
+"""The last contact of the leader with itself, which never changes."""
 
 
 class Contact(NamedTuple):
-    """The last contact of a server, as autopilot formats it, and when it was first reported."""
+    """The last contact of a server as autopilot formats it, and when autopilot first reported this text."""
 
     text: str
     since: Instant
@@ -28,16 +32,20 @@ Contacts = Mapping[str, Contact]
 
 def update_contacts(known: Contacts, answer: Autopilot, at: Instant) -> Contacts:
     """Return the contacts after an answer that arrived at this instant."""
-    new = {server.id: Contact(server.last_contact, at) for server in answer.servers}
-    return {
-        key: old if (old := known.get(key)) and old.text == contact.text else contact for key, contact in new.items()
-    }
+    contacts = {}
+    for server in answer.servers:
+        previous = known.get(server.id)
+        if previous and previous.text == server.last_contact:
+            contacts[server.id] = previous
+        else:
+            contacts[server.id] = Contact(server.last_contact, at)
+    return contacts
 
 
 def repeated_contacts(contacts: Contacts, at: Instant) -> frozenset[str]:
-    """Return the IDs of the servers of which an answer at this instant proves nothing."""
+    """Return the IDs of the servers whose last contact is outdated in an answer that arrived at this instant."""
     return frozenset(
-        key
-        for key, contact in contacts.items()
-        if contact.text not in ("", _LEADER) and at.since(contact.since) >= REPEATED_SECONDS
+        server_id
+        for server_id, contact in contacts.items()
+        if contact.text not in ("", _CONTACT_OF_LEADER) and at.since(contact.since) >= REPEATED_SECONDS
     )

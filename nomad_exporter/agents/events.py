@@ -12,7 +12,7 @@ from nomad_exporter.nomad.failures import Failure
 
 
 class Event(StrEnum):
-    """A kind of change; the value is the field ``event`` of its log line."""
+    """A kind of change. The value is the field ``event`` of the log line."""
 
     POLL_FAILED = "poll_failed"
     POLL_RECOVERED = "poll_recovered"
@@ -41,7 +41,7 @@ class Event(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class LineKind:
-    """What log lines of one kind have in common: the message, and the level as in ``logging``."""
+    """What log lines of one kind have in common: the message, and the ``logging`` level."""
 
     message: str
     level: int = logging.INFO
@@ -72,7 +72,7 @@ EVENTS: Mapping[Event, LineKind] = {
     Event.MEMBER_VANISHED: LineKind("member vanished"),
     Event.TRUNCATED: LineKind("further changes omitted"),
 }
-"""The kind of the log line of each event."""
+"""The message and the level with which each event is logged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,10 +100,11 @@ class ChangedMember:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A change from one snapshot to the next, with the fields of its log line besides ``event`` and ``agent``."""
+    """A change from one snapshot to the next."""
 
     event: Event
     fields: Mapping[str, str] = field(default_factory=dict)
+    """The fields of the log line, besides ``event`` and ``agent``."""
     transition: TransitionKey | None = None
     """The counter that the change increments; None if the change is only logged."""
     payload: FailedSource | NewLeader | ChangedMember | None = None

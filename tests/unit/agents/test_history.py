@@ -132,24 +132,24 @@ def test_reported_leader_replaces_previous_leader(before: LastLeader, restarted:
 
 @pytest.mark.parametrize("before", [LastLeader("a"), LastLeader("a", is_lost=True)])
 def test_lost_leader_keeps_its_address(before: LastLeader) -> None:
-    assert before.after("", restarted=False) == LastLeader("a", is_lost=True)
+    assert before.after("", has_restarted=False) == LastLeader("a", is_lost=True)
 
 
 def test_no_leader_is_lost_if_none_was_known() -> None:
-    assert LastLeader().after("", restarted=False) == LastLeader()
+    assert LastLeader().after("", has_restarted=False) == LastLeader()
 
 
 def test_restarted_server_has_not_lost_its_leader() -> None:
-    assert LastLeader("a").after("", restarted=True) == LastLeader("a")
+    assert LastLeader("a").after("", has_restarted=True) == LastLeader("a")
 
 
 def test_leader_lost_before_restart_stays_lost() -> None:
-    assert LastLeader("a", is_lost=True).after("", restarted=True) == LastLeader("a", is_lost=True)
+    assert LastLeader("a", is_lost=True).after("", has_restarted=True) == LastLeader("a", is_lost=True)
 
 
 @pytest.mark.parametrize("before", [LastLeader(), LastLeader("a"), LastLeader("a", is_lost=True)])
 def test_answer_without_leader_field_changes_nothing(before: LastLeader) -> None:
-    assert before.after(None, restarted=False) == before
+    assert before.after(None, has_restarted=False) == before
 
 
 # Members.
