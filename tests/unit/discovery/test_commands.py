@@ -42,7 +42,8 @@ def watcher(monkeypatch):
     """Return a watcher whose cluster answers all requests of all transports."""
     watcher = Watcher().run()
     monkeypatch.setattr(
-        "nomad_exporter.nomad.client.transport.Transport.get", lambda own, *rest: watcher.wire(own.agent).get(*rest)
+        "nomad_exporter.nomad.client.transport.Transport.get",
+        lambda own, *rest, **options: watcher.wire(own.agent).get(*rest, **options),
     )
     return watcher
 
