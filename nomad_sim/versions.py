@@ -54,6 +54,8 @@ class Version:
     """Whether nodes belong to node pools."""
     pages: bool = True
     """Whether lists can be requested in pages; otherwise, the parameters are ignored."""
+    allocations_move_nodes_index: bool = True
+    """Whether each update of an allocation moves the index of the list of nodes, as it does since Nomad 1.5."""
     autopilot_leader: bool = True
     """Whether autopilot health has the leader and the voters."""
     unhealthy_has_content_type: bool = False
@@ -102,6 +104,7 @@ _V1_2 = replace(
     prune=False,
     node_pools=False,
     pages=False,
+    allocations_move_nodes_index=False,
     unhealthy_has_content_type=True,
     compresses_empty=False,
 )

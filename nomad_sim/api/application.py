@@ -23,6 +23,9 @@ Sleep = Callable[[float], Awaitable[None]]
 
 _log = logging.getLogger(__name__)
 
+GZIP_LEVEL = 6
+"""The default level of Go, which Nomad uses."""
+
 LOG_POLL_SECONDS = 0.2
 """Seconds between two reads of a streamed log."""
 
@@ -96,7 +99,7 @@ def _parse_request(api: NomadApi, name: str, scope: Message) -> ApiRequest:
 async def _send(response: ApiResponse, scope: Message, send: Send, compresses_empty: bool) -> None:
     accepted = next((value for key, value in scope["headers"] if key == b"accept-encoding"), b"")
     compressed = b"gzip" in accepted and (compresses_empty or response.body != b"")
-    body = gzip.compress(response.body, 1) if compressed else response.body
+    body = gzip.compress(response.body, GZIP_LEVEL, mtime=0) if compressed else response.body
     encoding = {"Content-Encoding": "gzip"} if compressed else {}
     headers = {**response.headers, **encoding, "Content-Length": str(len(body))}
     await send(_start(response.status, response.content_type, headers))

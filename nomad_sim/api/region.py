@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -16,6 +16,7 @@ from nomad_sim.model.nodes import READY, Drain, Node
 from nomad_sim.model.raft import LEADER
 from nomad_sim.model.raft_log import VOTER, Peer
 from nomad_sim.model.world import World
+from nomad_sim.versions import Version
 
 NODE_PREFIX = "/v1/node/"
 
@@ -84,7 +85,16 @@ def list_nodes(world: World, agent: Agent, request: ApiRequest) -> ApiResponse |
     page, following = _paginate(selected, request) if target.setup.version.pages else (selected, [])
     response = json_response([_node_stub(node) for node in page], request)
     token = {"X-Nomad-Nexttoken": following[0].setup.id} if following else {}
-    return replace(response, headers={**_query_headers(world, target, nodes.values()), **token})
+    index = _index_of_list(nodes.values(), target.setup.version)
+    return replace(response, headers={**_query_headers(world, target, index), **token})
+
+
+def _index_of_list(nodes: Collection[Node], version: Version) -> int:
+    """Return the index of the newest write to the table of nodes, or 1 if the table is empty."""
+    indexes = [node.modify_index for node in nodes]
+    if version.allocations_move_nodes_index:
+        indexes += [node.allocation_index for node in nodes]
+    return max(indexes, default=1)
 
 
 def _paginate(nodes: Sequence[Node], request: ApiRequest) -> tuple[Sequence[Node], Sequence[Node]]:
@@ -103,14 +113,14 @@ def read_node(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | 
     node = world.nodes[target.setup.region].get(request.path.removeprefix(NODE_PREFIX))
     if node is None:
         return error_response(agent.setup.version, 404, "node not found")
-    return replace(json_response(_node(node), request), headers=_query_headers(world, target, [node]))
+    return replace(json_response(_node(node), request), headers=_query_headers(world, target, node.modify_index))
 
 
-def _query_headers(world: World, server: Agent, nodes: Iterable[Node]) -> dict[str, str]:
+def _query_headers(world: World, server: Agent, index: int) -> dict[str, str]:
     raft = world.server(server.name).raft
     since = 0.0 if raft.state == LEADER or raft.last_contact is None else world.now - raft.last_contact
     return {
-        "X-Nomad-Index": str(max((node.modify_index for node in nodes), default=1)),
+        "X-Nomad-Index": str(index),
         "X-Nomad-Knownleader": "true" if world.leader_of(server.name) else "false",
         "X-Nomad-Lastcontact": str(int(since * 1000)),
     }

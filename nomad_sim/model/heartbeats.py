@@ -103,8 +103,8 @@ def _place_allocation(world: World, leader: str, region: str, node: nodes.Node) 
     # A change takes two log entries: the evaluation and the plan result.
     steps = [step for step in (-1, 1) if 0 <= node.allocations + step <= MAX_ALLOCATIONS]
     count = node.allocations + world.rng.choice(steps)
-    raft_loop.propose(world, leader, 2)
-    world.put_nodes(region, nodes.set_allocations(world.nodes[region], node.setup.id, count))
+    index = raft_loop.propose(world, leader, 2)
+    world.put_nodes(region, nodes.set_allocations(world.nodes[region], node.setup.id, count, index))
     pull_allocations(world, node, count)
 
 

@@ -33,6 +33,8 @@ class Node:
     ttl: float
     """In seconds."""
     allocations: int = 0
+    allocation_index: int = 0
+    """The newest update of an allocation on the node. Such an update does not change ``modify_index``."""
     eligible: bool = True
     last_drain: Drain | None = None
 
@@ -93,9 +95,9 @@ def mark_down(nodes: Nodes, names: tuple[str, ...], index: int) -> Nodes:
     return {**nodes, **down}
 
 
-def set_allocations(nodes: Nodes, name: str, count: int) -> Nodes:
-    """Return the nodes with the allocation count of ``name`` set; Nomad has allocations in another table."""
-    return {**nodes, name: replace(nodes[name], allocations=count)}
+def set_allocations(nodes: Nodes, name: str, count: int, index: int) -> Nodes:
+    """Return the nodes with the allocation count of ``name`` set by the log entry ``index``."""
+    return {**nodes, name: replace(nodes[name], allocations=count, allocation_index=index)}
 
 
 def set_eligibility(nodes: Nodes, name: str, eligible: bool, index: int) -> Nodes:

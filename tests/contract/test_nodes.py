@@ -18,7 +18,7 @@ from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
-from tests.support.clusters import calm_cluster, pass_time
+from tests.support.clusters import bring_to_rest, calm_cluster, pass_time
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
 
@@ -83,6 +83,9 @@ def monitor() -> Monitor:
 
 
 def test_at_rest_a_region_costs_one_request_an_interval(monitor: Monitor) -> None:
+    bring_to_rest(monitor.cluster)
+    monitor.poll_for(INTERVAL)
+    monitor.requests.clear()
     monitor.poll_for(20 * INTERVAL)
 
     assert monitor.requests == {"s1.global": 20}

@@ -120,6 +120,13 @@ def calm_cluster(servers: int = 3, clients: int = 0, version: Version = NEWEST, 
     return elected_cluster(*setups, *client_setups(clients, setups), seed=seed)
 
 
+def bring_to_rest(cluster: Cluster) -> None:
+    """Let the leaders update no more allocations, so that only a change of a node moves the index of the nodes."""
+    _, longest_pause = cluster.world.timing.write_interval
+    cluster.world.timing = replace(cluster.world.timing, write_interval=(1e6, 1e6))
+    pass_time(cluster, longest_pause)  # One more update is scheduled already.
+
+
 def cluster_with_unencrypted_follower(version: Version = NEWEST) -> tuple[Cluster, str]:
     """Return a cluster with gossip encryption, and the name of a follower that was restarted without the key."""
     # Measured on three real servers of 2.0.5: the follower knew only itself, its last contact with the leader stayed

@@ -16,7 +16,7 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
 from nomad_sim.versions import VERSIONS
-from tests.support.clusters import calm_cluster, elected_cluster, pass_time, server_setups
+from tests.support.clusters import bring_to_rest, calm_cluster, elected_cluster, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
 
 EVERYONE = "s1 s2 s3 c1 c2"
@@ -116,7 +116,9 @@ def test_nonsense_removes_nobody(path, body):
 
 
 def test_list_is_read_once_for_a_change_and_never_at_rest():
-    watcher = Watcher().run(2)
+    watcher = Watcher()
+    bring_to_rest(watcher.cluster)
+    watcher.run(2)
     watcher.requests.clear()
     watcher.run(2)
     assert [path for _, path in watcher.requests if "next_token" in path or "filter" in path] == []

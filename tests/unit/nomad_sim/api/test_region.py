@@ -146,11 +146,27 @@ def test_nodes_are_clients_sorted_by_id() -> None:
         ("id-global-c1", "c1", "ready"),
         ("id-global-c2", "c2", "ready"),
     ]
+    newest_write = max(max(node.modify_index, node.allocation_index) for node in cluster.world.nodes["global"].values())
     assert reply.headers == {
-        "X-Nomad-Index": str(max(node["ModifyIndex"] for node in nodes)),
+        "X-Nomad-Index": str(newest_write),
         "X-Nomad-Knownleader": "true",
         "X-Nomad-Lastcontact": "0",
     }
+
+
+@pytest.mark.parametrize(("series", "does_move"), [("2.0", True), ("1.6", True), ("1.2", False)])
+def test_update_of_an_allocation_moves_only_the_index_of_the_list(series: str, does_move: bool) -> None:
+    cluster = with_clients(version=VERSIONS[series])
+    api = NomadApi(cluster)
+    list_before = respond(api, "s1.global", NODES)
+    node_before = respond(api, "s1.global", NODE)
+    pass_time(cluster, 15)
+    list_after = respond(api, "s1.global", NODES)
+    node_after = respond(api, "s1.global", NODE)
+
+    assert list_after.body == list_before.body
+    assert (int(list_after.headers["X-Nomad-Index"]) > int(list_before.headers["X-Nomad-Index"])) is does_move
+    assert node_after.headers["X-Nomad-Index"] == node_before.headers["X-Nomad-Index"]
 
 
 @pytest.mark.parametrize("series", VERSIONS)

@@ -77,8 +77,10 @@ def test_only_the_named_node_is_marked_down_at_the_index() -> None:
     assert mark_down(both, ("id-c1",), 10) == {**both, "id-c1": replace(both["id-c1"], status=DOWN, modify_index=10)}
 
 
-def test_allocations_change_no_index_of_the_node() -> None:
-    assert set_allocations(KNOWN, "id-c1", 3)["id-c1"] == replace(KNOWN["id-c1"], allocations=3)
+def test_allocations_do_not_change_the_modify_index_of_the_node() -> None:
+    assert set_allocations(KNOWN, "id-c1", 3, 99)["id-c1"] == replace(
+        KNOWN["id-c1"], allocations=3, allocation_index=99
+    )
 
 
 def test_drained_node_stays_ineligible() -> None:
