@@ -67,8 +67,11 @@ def measure_agents(repeats: int, other: Path | None) -> Table:
         )
 
 
-def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path) -> Table:
-    """Measure fleets of clients, as they are listed, hang, are polled less often or discovered, and requests alone."""
+def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path, other: Path | None) -> Table:
+    """Measure fleets of clients, as they are listed, hang, are polled less often or discovered, and requests alone.
+
+    The discovered fleets are also measured with the ``other`` build, if there is one.
+    """
     ca, certificate = _certificates(folder)
     with fleet.running(CLIENT) as port, fleet.running(CLIENT, certificate) as tls_port:
         config = partial(fleet.write_config, folder, port)
@@ -78,9 +81,10 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
             measure_fleet, config(max(sizes)), seconds, "--poll.client-health-interval", "15s"
         )
         for name, churn in {"discovered": 0, "discovered, 4 replaced each second": 20}.items():
-            fleets[f"{max(sizes):,}, {name}"] = partial(
-                measure_discovered, SERVER, port, max(sizes), churn, folder, seconds
-            )
+            measure = partial(measure_discovered, SERVER, port, max(sizes), churn, folder, seconds)
+            fleets[f"{max(sizes):,}, {name}"] = measure
+            if other:
+                fleets[f"{max(sizes):,}, {name}, other build"] = partial(measure, build=other)
         over_tls = fleet.write_config(folder, tls_port, TLS_CLIENTS, ca=ca)
         fleets[f"{TLS_CLIENTS:,}, over TLS"] = partial(measure_fleet, over_tls, seconds)
         return repeat({**fleets, "requests alone": partial(measure_requests, port)}, repeats)
@@ -140,13 +144,20 @@ def _has(program: str) -> bool:
     return bool(shutil.which(program)) or bool(print(f"{program} is not installed: left out\n"))
 
 
+def _build(text: str) -> Path:
+    # Python would silently fall back to the installed package, and this build would be compared with itself.
+    if not Path(text, "nomad_exporter").is_dir():
+        raise argparse.ArgumentTypeError(f"must be a folder that contains nomad_exporter/ (got {text})")
+    return Path(text)
+
+
 def main() -> None:
     """Measure what the arguments select, and print the tables."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
-    parser.add_argument("--other", type=Path, help="command of another build, to compare the cost of one agent")
+    parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
@@ -154,7 +165,9 @@ def main() -> None:
         folder = Path(name)
         tables = {"Response": measure_pages(arguments.repeats, folder)} if _has("wrk") else {}
         tables["One agent"] = measure_agents(arguments.repeats, arguments.other)
-        tables["Clients"] = measure_polls(arguments.clients, arguments.repeats, arguments.seconds, folder)
+        tables["Clients"] = measure_polls(
+            arguments.clients, arguments.repeats, arguments.seconds, folder, arguments.other
+        )
     text = "\n\n".join(to_markdown(title, table) for title, table in tables.items())
     print(text)
     if arguments.write:

@@ -25,6 +25,7 @@ import uvloop
 
 from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from tests.support.recordings import NO_NODES, situation
+from tools.bench.nodes import node_id
 
 Responses = dict[bytes, Iterator[bytes]]
 """The responses to each path, in turn without end."""
@@ -67,11 +68,6 @@ def write_config(folder: Path, port: int, agents: int, hanging: int = 0, ca: Pat
     return file
 
 
-def node_id(number: int) -> bytes:
-    """Return the node ID of the client with this number. A discovered client must answer with the ID of its node."""
-    return b"%08d-0000-4000-8000-000000000000" % number
-
-
 _ANY_NODE_ID = b"xxxxxxxx-0000-4000-8000-000000000000"
 """The placeholder in the responses, which is as long as a node ID."""
 
@@ -95,7 +91,7 @@ class _Connection(asyncio.Protocol):
         host = transport.get_extra_info("sockname")[0]
         self._hangs = host.startswith("127.2.")
         _, _, high, low = map(int, host.split("."))
-        self._node_id = node_id(high * 250 + low - 1)
+        self._node_id = node_id(high * 250 + low - 1).encode()  # A discovered client must have the ID of its node.
 
     def data_received(self, data: bytes) -> None:
         if not self._hangs:

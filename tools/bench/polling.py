@@ -6,7 +6,7 @@ import gzip
 import re
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -27,27 +27,53 @@ SETTLE_SECONDS = 5.0
 PROBE_SECONDS = 0.02
 SCRAPES = 3
 
+INTERVAL = 15.0
+"""The default interval: each source is polled at least once in it."""
 
-def measure_fleet(config: Path, seconds: float, *flags: str) -> Figures:
-    """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
+
+def variables_of_build(build: Path | None) -> dict[str, str]:
+    """Return the environment variables with which Python imports the exporter from the folder ``build``, if given."""
+    if build is None:
+        return {}
+    # Without PYTHONSAFEPATH, the package in the working directory would come first.
+    return {"PYTHONPATH": str(build.resolve()), "PYTHONSAFEPATH": "1"}
+
+
+def measure_fleet(
+    config: Path,
+    seconds: float,
+    *flags: str,
+    build: Path | None = None,
+    probed_agent: str = "c0",
+    count_list_bytes: Callable[[], int] = lambda: 0,
+) -> Figures:
+    """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards.
+
+    ``count_list_bytes`` returns how many bytes the servers have sent so far for the list of nodes.
+    """
     began = time.monotonic()
-    with on_core(0), running("--config.file", str(config), *flags) as exporter, on_core(1):
+    variables = variables_of_build(build)
+    with on_core(0), running("--config.file", str(config), *flags, env=variables) as exporter, on_core(1):
         eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
         ready = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
         first, _ = _scrape(exporter.url)
-        before, at = vitals(exporter.process.pid), time.monotonic()
+        before = vitals(exporter.process.pid)
+        list_bytes_before = count_list_bytes()
+        measured_since = time.monotonic()
         time.sleep(seconds)
-        after, took = vitals(exporter.process.pid), time.monotonic() - at
+        after = vitals(exporter.process.pid)
+        list_bytes = count_list_bytes() - list_bytes_before
+        took = time.monotonic() - measured_since
         last, _ = _scrape(exporter.url)
-        with _probing(exporter.url) as probes:
+        with _probing(exporter.url, probed_agent) as probes:
             scrapes = [_scrape(exporter.url)[1] for _ in range(SCRAPES)]
             time.sleep(seconds)
     if b'reason="other_agent"' in gzip.decompress(last):
         raise RuntimeError("the exporter discarded answers of the fleet, so their cost was not measured")
     polls = sum(_values(last, "polls_total")) - sum(_values(first, "polls_total"))
     lateness = _values(last, "poll_lateness_seconds")
-    return {
+    figures = {
         "polls/s": polls / took,
         "CPU ms/poll": 1000 * (after.cpu - before.cpu) / max(polls, 1),
         "cores": (after.cpu - before.cpu) / took,
@@ -59,6 +85,9 @@ def measure_fleet(config: Path, seconds: float, *flags: str) -> Figures:
         "RSS MB": after.rss_mb,
         "ready s": ready,
     }
+    if list_bytes:
+        figures["nodes kB in 15 s"] = list_bytes / 1000 * INTERVAL / took
+    return figures
 
 
 def measure_requests(port: int, number: int = 2000) -> Figures:
@@ -71,7 +100,7 @@ def measure_requests(port: int, number: int = 2000) -> Figures:
 
 
 @contextmanager
-def _probing(url: str) -> Iterator[list[float]]:
+def _probing(url: str, agent: str) -> Iterator[list[float]]:
     """Probe an agent in a thread within the block; return the list of the seconds that each probe takes."""
     probes: list[float] = []
     is_over = threading.Event()
@@ -79,7 +108,7 @@ def _probing(url: str) -> Iterator[list[float]]:
     def probe() -> None:
         session = requests.Session()
         while not is_over.wait(PROBE_SECONDS):
-            probes.append(session.get(f"{url}/health/live?agent=c0", timeout=60).elapsed.total_seconds())
+            probes.append(session.get(f"{url}/health/live?agent={agent}", timeout=60).elapsed.total_seconds())
 
     thread = threading.Thread(target=probe)
     thread.start()

@@ -1,33 +1,53 @@
-"""A recorded server that lists the clients of a fleet as its nodes, for an exporter that discovers them."""
+"""A recorded server of a busy region. It lists the clients of a fleet as its nodes, for an exporter to discover."""
 
 from __future__ import annotations
 
+import gzip
 import json
+import math
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import lru_cache
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl
 
 from tests.support.recordings import situation
-from tools.bench.fleet import node_id, on_core
+from tools.bench.fleet import on_core
+from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import Figures, measure_fleet
 
 CHURN_SECONDS = 5.0
 """How often nodes are replaced."""
 
-_NODE = (
-    b'{"ID":"%b","Name":"c%d","Address":"127.1.%d.%d","Status":"ready","SchedulingEligibility":"eligible",'
-    b'"Drivers":"' + b"x" * 1300 + b'"}'  # As long as a real node.
-)
+DISCOVERY_SECONDS = 30.0
+"""The default interval of discovery. It is a multiple of the intervals of all polls."""
+
+FIRST_INDEX = 2_000_000
+"""The index of the list at the start, which is above the indexes of all nodes."""
+
+ALLOCATION_UPDATES_PER_SECOND = 100
+"""How fast the index of the list moves. In Nomad, each update of an allocation moves it, although no node changes."""
+
+GZIP_LEVEL = 6
+"""The default level of Go, which Nomad uses."""
 
 
-class _Region(ThreadingHTTPServer):
-    """The seed. Every ``CHURN_SECONDS``, it replaces ``churn`` of its nodes, which listen on ``port``."""
+class Region(ThreadingHTTPServer):
+    """The seed. It has ``size`` nodes, which listen on ``port``. Every ``CHURN_SECONDS``, it replaces ``churn`` nodes.
 
-    def __init__(self, recording: str, port: int, nodes: int, churn: int) -> None:
+    ``list_bytes`` counts the bytes of all its responses about the list of nodes, headers included.
+    """
+
+    def __init__(self, recording: str, port: int, size: int, churn: int) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self._nodes, self._churn, self._began = nodes, churn, time.monotonic()
+        self.list_bytes = 0
+        self._lock = threading.Lock()
+        self._size = size
+        self._churn = churn
+        self._began = time.monotonic()
         self._bodies = {path: answer.body for path, answer in situation(recording).answers.items()}
         own = json.loads(self._bodies["/v1/agent/self"])
         # The nodes have the advertised port. The RPC ports are such that the server is found at its real one.
@@ -40,43 +60,83 @@ class _Region(ThreadingHTTPServer):
         self._bodies["/v1/agent/self"] = json.dumps(own).encode()
         self._bodies["/v1/agent/members"] = json.dumps({"Members": [member]}).encode()
 
-    def respond(self, target: str) -> tuple[bytes, dict[str, int]]:
-        """Return the body and the headers of a response."""
-        if not target.startswith("/v1/nodes"):
-            return self._bodies[target], {}
-        query = dict(parse_qsl(target.partition("?")[2]))
-        first = self._churn * int((time.monotonic() - self._began) / CHURN_SECONDS)
-        end = 0 if query.keys() & {"filter", "prefix"} else first + self._nodes
-        rest, size = range(int(query.get("next_token", first)), end), int(query["per_page"])
-        page = b",".join(_NODE % (node_id(n), n, n // 250, n % 250 + 1) for n in rest[:size])
-        return b"[%b]" % page, {
-            "X-Nomad-Index": first + 1,
-            **({"X-Nomad-NextToken": rest[size]} if rest[size:] else {}),
-        }
+    def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
+        """Return the whole response to ``GET target``."""
+        path, _, query = target.partition("?")
+        if path != "/v1/nodes":
+            return _format_response(self._bodies[target], {})
+        response = self._list_nodes(dict(parse_qsl(query)), accepts_gzip)
+        with self._lock:
+            self.list_bytes += len(response)
+        return response
+
+    def _list_nodes(self, query: dict[str, str], accepts_gzip: bool) -> bytes:
+        """Return one page. Its token is a position in the list. No node matches a filter or a prefix."""
+        elapsed = time.monotonic() - self._began
+        size = 0 if "filter" in query or "prefix" in query else self._size
+        start = int(query.get("next_token", 0))
+        end = min(start + int(query.get("per_page", size)), size)
+        replaced = self._churn * int(elapsed / CHURN_SECONDS)
+        # A new node takes the position of the oldest one, so that most pages stay the same and need no compression.
+        numbers = tuple(replaced + (position - replaced) % size for position in range(start, end))
+
+        headers = {"X-Nomad-Index": str(FIRST_INDEX + int(elapsed * ALLOCATION_UPDATES_PER_SECOND))}
+        if end < size:
+            headers["X-Nomad-NextToken"] = str(end)
+        if accepts_gzip:
+            headers["Content-Encoding"] = "gzip"
+        return _format_response(_page(numbers, accepts_gzip), headers)
+
+
+# Cached, because this server shares its core with the fleet and the probes. Compression would delay both.
+@lru_cache(maxsize=100)
+def _page(numbers: tuple[int, ...], is_compressed: bool) -> bytes:
+    body = b"[%b]" % b",".join(map(listed_node, numbers))
+    if is_compressed:
+        return gzip.compress(body, GZIP_LEVEL)
+    return body
+
+
+def _format_response(body: bytes, headers: dict[str, str]) -> bytes:
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return b"HTTP/1.1 200 OK\r\n%bContent-Length: %d\r\n\r\n%b" % (lines.encode(), len(body), body)
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: _Region
+    server: Region
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
     def do_GET(self) -> None:
-        body, headers = self.server.respond(self.path)
-        self.send_response_only(200)
-        for name, value in {**headers, "Content-Length": len(body)}.items():
-            self.send_header(name, str(value))
-        self.end_headers()
-        self.wfile.write(body)
+        accepts_gzip = "gzip" in self.headers.get("Accept-Encoding", "")
+        self.wfile.write(self.server.respond(self.path, accepts_gzip=accepts_gzip))
 
 
-def measure_discovered(recording: str, port: int, nodes: int, churn: int, folder: Path, seconds: float) -> Figures:
-    """Return the figures of a discovered fleet, over at least one interval of discovery."""
-    with _Region(recording, port, nodes, churn) as region:
+@contextmanager
+def running_region(recording: str, port: int, size: int, churn: int) -> Iterator[Region]:
+    """Run a ``Region`` on the second core within the block."""
+    for number in range(size):
+        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
+    with Region(recording, port, size, churn) as region:
         with on_core(1):
             threading.Thread(target=region.serve_forever, daemon=True).start()
-        config = folder / "discover.yml"
-        config.write_text(json.dumps({"discover": [{"address": f"http://127.0.0.1:{region.server_port}"}]}))
         try:
-            return measure_fleet(config, max(seconds, 30.0))
+            yield region
         finally:
             region.shutdown()
+
+
+def measure_discovered(
+    recording: str, port: int, size: int, churn: int, folder: Path, seconds: float, build: Path | None = None
+) -> Figures:
+    """Return the figures of a discovered fleet. ``seconds`` is rounded up to whole intervals of discovery."""
+    with running_region(recording, port, size, churn) as region:
+        config = folder / "discover.yml"
+        config.write_text(json.dumps({"discover": [{"address": f"http://127.0.0.1:{region.server_port}"}]}))
+        return measure_fleet(
+            config,
+            math.ceil(seconds / DISCOVERY_SECONDS) * DISCOVERY_SECONDS,
+            build=build,
+            probed_agent=node_name(size - 1),  # This node is replaced last.
+            count_list_bytes=lambda: region.list_bytes,
+        )

@@ -8,24 +8,23 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests.support.exporter import command
-from tools.bench.polling import Figures
-
-INTERVAL = 15.0
-"""The default interval: each source is polled at least once in it."""
+from tests.support.exporter import command, environment
+from tools.bench.polling import INTERVAL, Figures, variables_of_build
 
 INTERVALS = 2
 
 
 def measure_rest(port: int, other: Path | None) -> Figures:
-    """Return CPU time and wakes in one interval; with the command of an ``other`` build, also the ratio to that."""
+    """Return CPU time and wakes in one interval; with the folder of an ``other`` build, also the ratio to that."""
     flags = "--web.listen-address=127.0.0.1:0", f"--nomad.address=http://127.0.0.1:{port}", "--log.level=error"
     with ExitStack() as stack:
         processes: list[subprocess.Popen[bytes]] = []
-        for program in (command(), *([[str(other)]] if other else [])):
+        builds = [None, other] if other else [None]
+        for build in builds:
             # Other names have other phases, so that neither finds the processor awake and its caches warm.
             name = f"--nomad.agent-name=a{len(processes)}"
-            processes.append(stack.enter_context(subprocess.Popen([*program, *flags, name])))
+            process = subprocess.Popen(command(*flags, name), env=environment(variables_of_build(build)))
+            processes.append(stack.enter_context(process))
             stack.callback(processes[-1].terminate)
         time.sleep(INTERVAL + 2)
         before = [_usage(process.pid) for process in processes]
