@@ -1,4 +1,7 @@
-"""The deadline of a request: it ends in time, however the agent stalls."""
+"""A request on a real socket times out, however the agent stalls.
+
+tests/unit/nomad/client/test_transport_deadline.py shows in simulated time that it ends exactly at its deadline.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,11 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from tests.support.agents import Script, scripted
 from tests.support.transports import fresh_credentials, https
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PATIENCE
 
 pytestmark = pytest.mark.slow
 
-SECONDS = 0.5
-TOLERANCE = 0.1
+SECONDS = 0.3
 HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
 
 
@@ -63,13 +65,6 @@ def endless_body(connection: socket.socket, stopping: threading.Event) -> None:
         connection.sendall(b"x" * 1000)
 
 
-def overshoot(transport: Transport) -> tuple[float, object]:
-    """Send a request, and return by how many seconds it exceeds its timeout, and its outcome."""
-    began = time.monotonic()
-    outcome = transport.get("/v1/agent/self", SECONDS)
-    return time.monotonic() - began - SECONDS, outcome
-
-
 def http(address: Address) -> Address:
     return address
 
@@ -86,20 +81,18 @@ def http(address: Address) -> Address:
         pytest.param(endless_body, http, id="endless body"),
     ],
 )
-def test_request_to_a_stalling_agent_ends_in_time(script: Script, scheme: Callable[[Address], Address]) -> None:
+def test_request_to_a_stalling_agent_times_out(script: Script, scheme: Callable[[Address], Address]) -> None:
     with scripted(script) as address:
         credentials = fresh_credentials()
         credentials.trust(Tls(), time.monotonic() + PATIENCE)
         transport = Transport(Agent("a", scheme(address)), credentials, Network())
+        began = time.monotonic()
+        outcome = transport.get("/v1/agent/self", SECONDS)
+        seconds = time.monotonic() - began
 
-        def ends_in_time():
-            late, outcome = overshoot(transport)
-            assert outcome.reason is FailureReason.TIMEOUT
-            assert late >= 0
-            return late <= TOLERANCE
-
-        # On a busy machine, any request can be late. All are late only without a deadline.
-        eventually(ends_in_time)
+    assert isinstance(outcome, Failure)
+    assert outcome.reason is FailureReason.TIMEOUT
+    assert seconds >= SECONDS
 
 
 def test_fast_endless_body_ends_at_the_size_limit() -> None:
