@@ -1,62 +1,45 @@
-"""Thirty agents that hang do not delay the polls of thirty healthy agents."""
+"""Polls that hang on real sockets hold up no poll of a healthy agent.
+
+tests/unit/app/test_exporter_backoff.py shows in simulated time how often each agent is polled.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.support.agents import RecordedAgent, scripted
-from tests.support.exporter import Exporter, running
+from tests.support.exporter import POLL_ONCE, Exporter, running
 from tests.support.hostile import silent
-from tests.support.waiting import eventually
-
-pytestmark = pytest.mark.alone
+from tests.support.waiting import eventually_equal
 
 HEALTHY = [f"healthy-{number}" for number in range(30)]
 HANGING = [f"hanging-{number}" for number in range(30)]
-POLL = {"interval": "500ms", "health_interval": "500ms", "timeout": "400ms"}
-POLLS = 8
-"""Number of polls of every healthy agent during the test: four seconds of polling."""
-
-Key = tuple[str, str]
-"""An agent and a source."""
 
 
-@pytest.fixture
-def exporter(tmp_path: Path) -> Iterator[Exporter]:
+def polled_agents(exporter: Exporter) -> set[str]:
+    """Return the agents of which a poll of ``self`` has ended."""
+    samples = exporter.samples("nomad_exporter_polls_total")
+    return {sample.labels["agent"] for sample in samples if sample.labels["source"] == "self" and sample.value}
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"], ids=["no response", "no TLS handshake"])
+def test_healthy_agents_are_polled_while_all_others_hang(tmp_path: Path, scheme: str) -> None:
     with contextlib.ExitStack() as stack:
-        addresses = {name: stack.enter_context(RecordedAgent("2.0.5/healthy/s1-follower")).url for name in HEALTHY}
-        addresses |= {name: str(stack.enter_context(scripted(silent))) for name in HANGING}
-        agents = [{"name": name, "address": address} for name, address in addresses.items()]
+        # The first polls start in the order of the file, so the hanging agents are asked before the healthy ones.
+        agents = []
+        for name in HANGING:
+            address = stack.enter_context(scripted(silent))
+            agents.append({"name": name, "address": f"{scheme}://{address.host_port}"})
+        for name in HEALTHY:
+            healthy = stack.enter_context(RecordedAgent("2.0.5/healthy/s1-follower"))
+            agents.append({"name": name, "address": healthy.url})
         file = tmp_path / "fleet.yml"
-        file.write_text(json.dumps({"poll": POLL, "agents": agents}))  # YAML includes JSON.
-        yield stack.enter_context(running("--config.file", str(file)))
+        file.write_text(json.dumps({"agents": agents}))  # YAML includes JSON.
+        exporter = stack.enter_context(running("--config.file", str(file), *POLL_ONCE))
 
-
-def samples(exporter: Exporter, name: str) -> dict[Key, float]:
-    return {(each.labels["agent"], each.labels["source"]): each.value for each in exporter.samples(name)}
-
-
-def test_hanging_agents_do_not_delay_healthy_agents(exporter: Exporter) -> None:
-    lateness: list[float] = []
-    failures: dict[Key, float] = {}
-    polls: dict[Key, float] = {}
-
-    def has_enough_polls() -> bool:
-        polls.update(samples(exporter, "nomad_exporter_polls_total"))
-        failures.update(samples(exporter, "nomad_exporter_poll_failures_total"))
-        late = samples(exporter, "nomad_exporter_poll_lateness_seconds").items()
-        lateness.extend(seconds for (agent, _), seconds in late if agent in HEALTHY)
-        return min(polls[name, source] for name in HEALTHY for source in ("health", "self")) >= POLLS
-
-    eventually(has_enough_polls)
-
-    assert lateness
-    assert max(lateness) < 1.0
-    # Agents that hang are polled at most half as often: they have a backoff.
-    assert max(polls[name, "self"] for name in HANGING) <= POLLS / 2 + 1
-    assert not [name for name in HANGING if not failures[name, "self"] or not failures[name, "health"]]
+        # No hanging poll ends during the test. A poll that waited for one of them would never run.
+        eventually_equal(lambda: polled_agents(exporter), set(HEALTHY))

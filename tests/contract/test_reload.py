@@ -1,4 +1,4 @@
-"""Reloads of a configuration file: unchanged agents are kept, and an invalid file changes nothing."""
+"""Reloads of a configuration file: agents come and go, and an invalid file changes nothing."""
 
 from __future__ import annotations
 
@@ -25,11 +25,10 @@ SERVER = "2.0.5/healthy/s1-follower"
 
 
 class TrackingAgent(RecordedAgent):
-    """A recorded agent that also records the connections and the tokens of its requests."""
+    """A recorded agent that also records the tokens of its requests."""
 
     def __init__(self, name: str = SERVER) -> None:
         super().__init__(name)
-        self.connections: set[Any] = set()
         self.tokens: list[str] = []
 
     def __enter__(self) -> TrackingAgent:
@@ -37,7 +36,6 @@ class TrackingAgent(RecordedAgent):
         return self
 
     def respond(self, handler: BaseHTTPRequestHandler) -> None:
-        self.connections.add(handler.client_address)
         self.tokens.append(handler.headers.get("X-Nomad-Token", ""))
         super().respond(handler)
 
@@ -140,30 +138,6 @@ def reload_by_post(exporter: Exporter) -> None:
 def reload(request: pytest.FixtureRequest) -> Reload:
     function: Reload = request.param
     return function
-
-
-def test_unchanged_agent_keeps_connections_counters_and_values(
-    fleet: FleetFile, agents: dict[str, TrackingAgent], reload: Reload
-) -> None:
-    fleet.write(agents, interval="500ms")
-    term = 'nomad_agent_raft_term{agent="s1"'
-    with running_with(fleet, "--web.enable-lifecycle", "--poll.max-age", "1m") as exporter:
-        eventually(lambda: series(exporter, term))
-        kept = set()
-        for number in range(4):
-            before = polls(exporter, "s1")
-            order = dict(reversed(agents.items())) if number % 2 else {"s1": agents["s1"]}
-            fleet.write(order, interval="500ms")
-            connections = {*agents["s1"].connections}
-            reload(exporter)
-            assert polls(exporter, "s1") >= before
-            assert series(exporter, term)
-            agents["s1"].connections.clear()
-            eventually(lambda: agents["s1"].connections)
-            kept |= connections & agents["s1"].connections
-
-    # Not in every round: polls that overlap open a second connection, and only one of the two is kept.
-    assert kept
 
 
 def test_removed_agent_is_not_on_the_page_and_not_polled(

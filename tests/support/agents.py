@@ -163,6 +163,14 @@ def free_port() -> int:
 
 
 @contextlib.contextmanager
+def refusing() -> Iterator[Address]:
+    """Yield an address that refuses connections. Its port is reserved, so no other test can listen there."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield Address("http", "127.0.0.1", reserved.getsockname()[1])
+
+
+@contextlib.contextmanager
 def full_listen_queue() -> Iterator[int]:
     """Yield a port whose listen queue is full: a new connection waits until it times out."""
     with contextlib.ExitStack() as stack:

@@ -18,6 +18,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support.waiting import PATIENCE
 
+POLL_ONCE = ("--poll.interval", "24h", "--poll.health-interval", "24h", "--poll.timeout", "1h")
+"""Flags with which an exporter keeps the answers of its first polls, and no poll times out on a busy machine."""
+
 
 def send(method: str, url: str, **arguments: Any) -> requests.Response:
     """Send a request and return its response."""
