@@ -6,8 +6,11 @@ import contextlib
 import re
 import signal
 import subprocess
+import sys
+import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import IO
 from urllib.parse import urlsplit
 
 import requests
@@ -17,9 +20,13 @@ from tests.support.waiting import PATIENCE
 
 FREE_PORTS = ("--port", "0", "--control-port", "0", "--exporter-port", "0", "--prometheus-port", "0")
 
-
 RETRIES = 2
-"""Restarts of a demo that exits at once, because another process may take a port that was free."""
+"""Restarts of a demo that finds a port in use, because another process may take a port that was free."""
+
+_PORT_IN_USE = re.compile(r"port \d+ is in use|address already in use", re.IGNORECASE)
+"""The errors of the demo, the exporter and Prometheus about such a port."""
+
+_END_OF_BANNER = "Ctrl-C"
 
 
 @dataclass
@@ -87,33 +94,38 @@ class Demo:
 
 @contextlib.contextmanager
 def running_demo(*arguments: str, env: Mapping[str, str] | None = None) -> Iterator[Demo]:
-    """Run a demo until the end of the block; the demo is ready at its start."""
-    demo = _start(arguments, env)
-    for _ in range(RETRIES):
-        if demo.process.poll() is None:
+    """Run a demo until the end of the block; the demo is ready at its start.
+
+    Fail if the demo exits at its start, unless the cause is a port in use.
+    """
+    for _ in range(1 + RETRIES):
+        with tempfile.TemporaryFile("w+") as log:
+            demo = _start(arguments, env, log)
+            try:
+                if _END_OF_BANNER in demo.banner:
+                    yield demo
+                    return
+            finally:
+                _stop(demo.process)
+                log.seek(0)
+                errors = log.read()
+                sys.stderr.write(errors)
+        if not _PORT_IN_USE.search(errors):
             break
-        demo = _start(arguments, env)
-    try:
-        assert demo.process.poll() is None, f"the demo exited: {demo.banner}"
-        yield demo
-    finally:
-        _stop(demo.process)
+    raise AssertionError(f"the demo exited: {demo.banner}{errors}")
 
 
-def _start(arguments: Sequence[str], env: Mapping[str, str] | None) -> Demo:
-    """Start a demo; return it when it has printed its banner or has exited."""
-    demo_environment = environment(env)
+def _start(arguments: Sequence[str], env: Mapping[str, str] | None, log: IO[str]) -> Demo:
+    """Start a demo whose standard error is ``log``. Return it when it has printed its banner or has exited."""
     process = subprocess.Popen(
-        command("demo", *FREE_PORTS, *arguments), env=demo_environment, stdout=subprocess.PIPE, text=True
+        command("demo", *FREE_PORTS, *arguments), env=environment(env), stdout=subprocess.PIPE, stderr=log, text=True
     )
     assert process.stdout
     lines = []
     for line in process.stdout:
         lines.append(line)
-        if line.startswith("Ctrl-C"):
+        if line.startswith(_END_OF_BANNER):
             break
-    else:
-        _stop(process)
     return Demo(process, "".join(lines))
 
 
