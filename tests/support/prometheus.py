@@ -21,6 +21,9 @@ SCRAPE_INTERVAL = "250ms"
 
 Row = tuple[str | float, ...]
 
+_SCRAPE_TIMEOUT = "context deadline exceeded"
+"""The error of a scrape that took longer than its interval. On a busy machine, any scrape can."""
+
 
 @dataclass(frozen=True)
 class Prometheus:
@@ -36,9 +39,13 @@ class Prometheus:
         assert response["status"] == "success", response
         return response["data"]
 
-    def query(self, promql: str, *labels: str) -> list[Row]:
-        """Return the rows of an instant query, sorted; each row has the values of ``labels`` and the sample value."""
-        result: list[dict[str, Any]] = self.get("query", query=promql)["result"]
+    def query(self, promql: str, *labels: str, at: float | None = None) -> list[Row]:
+        """Return the rows of an instant query, sorted; each row has the values of ``labels`` and the sample value.
+
+        ``at`` is the Unix time for which the query is evaluated, by default the present.
+        """
+        parameters = {} if at is None else {"time": at}
+        result: list[dict[str, Any]] = self.get("query", query=promql, **parameters)["result"]
         return sorted((*(row["metric"].get(label, "") for label in labels), float(row["value"][1])) for row in result)
 
     def firing(self) -> list[Mapping[str, str]]:
@@ -49,9 +56,41 @@ class Prometheus:
         """Wait until each target has been scraped ``number`` times."""
         eventually(lambda: len(self.query(f"count_over_time(up[1h]) >= {number}")) == self.targets)
 
+    def scrapes(self) -> list[dict[float, bool]]:
+        """Return for each target whether each of its scrapes succeeded, by the Unix time of the scrape."""
+        targets = self.get("query", query="up[1h]")["result"]
+        return [{at: up == "1" for at, up in target["values"]} for target in targets]
+
+    def times_with_all_targets_up(self) -> list[float]:
+        """Return the Unix times of the scrapes after which the newest scrape of every target had succeeded.
+
+        All scrapes up to these times have ended, so the result of a query for one of these times never changes.
+        """
+        targets = self.scrapes()
+        if len(targets) < self.targets:
+            return []
+        settled = min(max(scrapes) for scrapes in targets)
+        times = sorted({at for scrapes in targets for at in scrapes if at <= settled})
+        return [at for at in times if all(_is_up(scrapes, at) for scrapes in targets)]
+
+    def wait_for_all_targets_up(self, number: int) -> list[float]:
+        """Return the ``times_with_all_targets_up`` as soon as there are ``number`` of them."""
+
+        def has_enough_times() -> bool:
+            assert self.scrape_errors() == []
+            return len(self.times_with_all_targets_up()) >= number
+
+        eventually(has_enough_times)
+        return self.times_with_all_targets_up()
+
     def log_problems(self) -> list[str]:
-        """Return the warnings and errors in its log."""
-        return [line for line in self.log.read_text().splitlines() if re.search(r"level=(warn|error)|\berr=", line)]
+        """Return the warnings and errors in its log, except for scrapes that timed out."""
+        lines = self.log.read_text().splitlines()
+        return [line for line in lines if re.search(r"level=(warn|error)|\berr=", line) and _SCRAPE_TIMEOUT not in line]
+
+    def scrape_errors(self) -> list[str]:
+        """Return the line in its log of each scrape that failed for another reason than a timeout."""
+        return [line for line in self.log_problems() if re.search(r'msg="(Scrape|Append) failed"', line)]
 
     def dropped_samples(self) -> Mapping[str, float]:
         """Return the number of rejected samples by the name of the counter, one counter for each cause."""
@@ -68,6 +107,12 @@ class Prometheus:
         """Return the values of a label in all series that a selector matches."""
         values: list[str] = self.get(f"label/{label}/values", **{"match[]": series})
         return values
+
+
+def _is_up(scrapes: Mapping[float, bool], at: float) -> bool:
+    """Return whether the newest scrape of a target had succeeded at a Unix time."""
+    earlier = [began for began in scrapes if began <= at]
+    return bool(earlier) and scrapes[max(earlier)]
 
 
 def scraping(

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
 import trustme
 
+from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
-from tests.support.prometheus import scraping
+from tests.support.prometheus import Prometheus, scraping
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually
 from tests.support.web_files import HASH, PASSWORD, write_credentials
@@ -36,25 +39,49 @@ def exporter(tmp_path: Path) -> Iterator[Exporter]:
     client.cert_chain_pems[0].write_to_path(tmp_path / "client.crt")
     client.private_key_pem.write_to_path(tmp_path / "client.key")
     (tmp_path / "web.yml").write_text(WEB_FILE)
-    with running("--web.config.file", str(tmp_path / "web.yml"), "--nomad.address", "http://127.0.0.1:1") as started:
+    with (
+        refusing() as agent,
+        running("--web.config.file", str(tmp_path / "web.yml"), "--nomad.address", str(agent)) as started,
+    ):
         yield started
 
 
-@pytest.mark.parametrize(
-    ("password", "certificate", "up"), [(PASSWORD, "client", 1), ("wrong", "client", 0), (PASSWORD, "", 0)]
-)
-def test_prometheus_needs_password_and_certificate(
-    exporter: Exporter, tmp_path: Path, password: str, certificate: str, up: int
-) -> None:
-    pair = {"cert_file": f"{certificate}.crt", "key_file": f"{certificate}.key"} if certificate else {}
-    with scraping(
-        [exporter.url],
-        tmp_path,
-        scheme="https",
-        tls_config={"ca_file": "ca.pem", **pair},
-        basic_auth={"username": "prometheus", "password": password},
-    ) as prometheus:
-        prometheus.wait_for_scrapes(3)
+def scraping_with(
+    exporter: Exporter, folder: Path, *, password: str, has_certificate: bool
+) -> AbstractContextManager[Prometheus]:
+    """Run a Prometheus with these credentials within the block."""
+    tls_config = {"ca_file": "ca.pem"}
+    if has_certificate:
+        tls_config |= {"cert_file": "client.crt", "key_file": "client.key"}
+    basic_auth = {"username": "prometheus", "password": password}
+    return scraping([exporter.url], folder, scheme="https", tls_config=tls_config, basic_auth=basic_auth)
 
-        # On a busy machine, any scrape can time out; none may succeed without both.
-        eventually(lambda: prometheus.query("max_over_time(up[1h])") == [(up,)])
+
+def test_every_scrape_with_password_and_certificate_succeeds(exporter: Exporter, tmp_path: Path) -> None:
+    with scraping_with(exporter, tmp_path, password=PASSWORD, has_certificate=True) as prometheus:
+
+        def has_reused_its_connection() -> bool:
+            """Return whether two scrapes in a row succeeded. A scrape that times out closes its connection."""
+            assert prometheus.scrape_errors() == []
+            return any((True, True) in pairwise(scrapes.values()) for scrapes in prometheus.scrapes())
+
+        eventually(has_reused_its_connection)
+        assert prometheus.log_problems() == []
+
+
+@pytest.mark.parametrize(
+    ("password", "has_certificate", "error"),
+    [("wrong", True, "401 Unauthorized"), (PASSWORD, False, "tls: certificate required")],
+    ids=["wrong password", "no certificate"],
+)
+def test_no_scrape_succeeds_without_password_or_certificate(
+    exporter: Exporter, tmp_path: Path, password: str, has_certificate: bool, error: str
+) -> None:
+    with scraping_with(exporter, tmp_path, password=password, has_certificate=has_certificate) as prometheus:
+
+        def was_refused_three_times() -> bool:
+            """Count only refusals, because a scrape that times out proves nothing."""
+            assert prometheus.times_with_all_targets_up() == []
+            return sum(error in line for line in prometheus.scrape_errors()) >= 3
+
+        eventually(was_refused_three_times)
