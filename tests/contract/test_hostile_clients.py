@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import re
 import socket
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -15,15 +14,17 @@ from urllib.parse import urlsplit
 import pytest
 
 from nomad_exporter.server.protocol import MAX_CONNECTIONS
+from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
 from tests.support.framing import odd_request, request_outcome
 from tests.support.hostile_clients import CLIENTS
+from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.slow
 
-MAX_SECONDS = 4.0
-"""Maximum time of another client's request meanwhile; 200,000 equal headers took thirteen."""
+MAX_SECONDS = 1.0
+"""Maximum time of another client's request meanwhile, by a ``Stopwatch``."""
 
 MAX_MEBIBYTES = 150
 """Maximum memory of the process at any time; it has about 45 MiB without hostile clients."""
@@ -31,9 +32,26 @@ MAX_MEBIBYTES = 150
 
 @pytest.fixture(scope="module")
 def exporter() -> Iterator[Exporter]:
-    with running("--nomad.address", "http://127.0.0.1:1") as started:
+    """Yield an exporter. After the last hostile client, check its peak of memory and its log."""
+    with refusing() as agent, running("--nomad.address", str(agent)) as started:
         eventually(lambda: started.get("/-/ready").ok)  # From then on, the exporter has all its own files open.
         yield started
+        assert peak_mebibytes(started) < MAX_MEBIBYTES
+    assert [line for line in started.log if "level=error" in line and "not live" not in line] == []
+
+
+def peak_mebibytes(exporter: Exporter) -> float:
+    status = Path("/proc", str(exporter.process.pid), "status").read_text()
+    peak = re.search(r"VmHWM:\s+(\d+) kB", status)
+    assert peak
+    return int(peak[1]) / 1024
+
+
+def timed_request(exporter: Exporter, path: str) -> float:
+    """Send a request that must succeed, and return its seconds."""
+    stopwatch = Stopwatch(exporter.process.pid)
+    assert exporter.get(path).status_code == 200
+    return stopwatch.seconds()
 
 
 def address_of(exporter: Exporter) -> tuple[str, int]:
@@ -56,13 +74,12 @@ def test_request_in_odd_framing_is_answered_or_refused(exporter: Exporter) -> No
 
 
 def test_hostile_clients_delay_no_other_client(exporter: Exporter) -> None:
-    before, slowest = descriptors(exporter), 0.0
+    before = descriptors(exporter)
+    slowest = 0.0
     with ThreadPoolExecutor(len(CLIENTS)) as pool:
         running_clients = [pool.submit(client.run, address_of(exporter)) for client in CLIENTS.values()]
         while not all(client.done() for client in running_clients):
-            began = time.monotonic()
-            assert exporter.get("/-/healthy").status_code == 200
-            slowest = max(slowest, time.monotonic() - began)
+            slowest = max(slowest, timed_request(exporter, "/-/healthy"))
 
     assert slowest < MAX_SECONDS
     eventually(lambda: descriptors(exporter) <= before)
@@ -79,29 +96,16 @@ def test_hostile_clients_delay_no_other_client(exporter: Exporter) -> None:
     ids=["nothing", "half of a request", "a request whose response nobody reads", "a body that never comes"],
 )
 def test_crowd_of_connections_delays_no_other_client(exporter: Exporter, sent: bytes) -> None:
-    before, slowest = descriptors(exporter), 0.0
+    before = descriptors(exporter)
+    slowest = 0.0
     with contextlib.ExitStack() as stack:
         for number in range(400):
             client = stack.enter_context(socket.create_connection(address_of(exporter)))
             with contextlib.suppress(ConnectionError):
                 client.sendall(sent)
             if number % 20 == 0:
-                began = time.monotonic()
-                assert exporter.get("/metrics").status_code == 200
-                slowest = max(slowest, time.monotonic() - began)
+                slowest = max(slowest, timed_request(exporter, "/metrics"))
         assert descriptors(exporter) <= before + MAX_CONNECTIONS
 
     assert slowest < MAX_SECONDS
     eventually(lambda: descriptors(exporter) <= before)
-
-
-def test_peak_of_memory_is_limited(exporter: Exporter) -> None:
-    status = Path("/proc", str(exporter.process.pid), "status").read_text()
-    peak = re.search(r"VmHWM:\s+(\d+) kB", status)
-
-    assert peak
-    assert int(peak[1]) / 1024 < MAX_MEBIBYTES
-
-
-def test_log_has_no_error(exporter: Exporter) -> None:
-    assert not [line for line in exporter.log if "level=error" in line and "not live" not in line]

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import select
 import socket
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -14,22 +14,27 @@ import requests
 import trustme
 
 from nomad_exporter.server.protocol import MAX_CONNECTIONS
+from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
 from tests.support.profiles import share
+from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials
 
 pytestmark = pytest.mark.slow
 
-MAX_SECONDS = 4.0
-"""Maximum time of another client's request; one that waited for a stalled handshake would take ten."""
+MAX_SECONDS = 1.0
+"""Maximum time of another client's request, by a ``Stopwatch``."""
 
 
 @pytest.fixture
 def exporter(tmp_path: Path) -> Iterator[Exporter]:
     write_credentials(tmp_path, trustme.CA())
     (tmp_path / "web.yml").write_text(f"tls_server_config: {{{SERVER}}}")
-    with running("--nomad.address", "http://127.0.0.1:1", "--web.config.file", str(tmp_path / "web.yml")) as started:
+    with (
+        refusing() as agent,
+        running("--nomad.address", str(agent), "--web.config.file", str(tmp_path / "web.yml")) as started,
+    ):
         # The event loop has opened its own files once the exporter responds.
         requests.get(f"{started.url}/-/healthy", timeout=PATIENCE, verify=str(tmp_path / "ca.pem"))
         yield started
@@ -39,23 +44,29 @@ def open_files(exporter: Exporter) -> int:
     return len(list(Path("/proc", str(exporter.process.pid), "fd").iterdir()))
 
 
+def is_waiting(client: socket.socket) -> bool:
+    """Return whether the exporter has neither answered a client nor closed its connection."""
+    poll = select.poll()
+    poll.register(client, select.POLLIN)
+    return not poll.poll(0)
+
+
 @pytest.mark.parametrize(
     "sent",
     share([pytest.param(b"\x16\x03\x01\x02\x00\x01", id="a part of the greeting"), pytest.param(b"", id="nothing")]),
 )
 def test_unfinished_handshakes_delay_no_other_client(exporter: Exporter, tmp_path: Path, sent: bytes) -> None:
     url = urlsplit(exporter.url)
-    before, slowest = open_files(exporter), 0.0
+    before = open_files(exporter)
     with contextlib.ExitStack() as stack:
         for number in range(400):
             client = stack.enter_context(socket.create_connection((str(url.hostname), int(url.port or 0))))
             with contextlib.suppress(ConnectionError):
                 client.sendall(sent)
             if number % 40 == 0:
-                began = time.monotonic()
+                stopwatch = Stopwatch(exporter.process.pid)
                 assert requests.get(f"{exporter.url}/metrics", timeout=PATIENCE, verify=str(tmp_path / "ca.pem")).ok
-                slowest = max(slowest, time.monotonic() - began)
+                assert stopwatch.seconds() < MAX_SECONDS
+                assert is_waiting(client)
         assert open_files(exporter) <= before + MAX_CONNECTIONS
         eventually(lambda: open_files(exporter) < before + 10)  # The clients are still there.
-
-    assert slowest < MAX_SECONDS

@@ -8,20 +8,21 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import pytest
 
-from tests.support.agents import RecordedAgent, Script, scripted
+from tests.support.agents import RecordedAgent, Script, refusing, scripted
 from tests.support.exporter import Exporter, command, environment, running
+from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.slow
 
 MAX_SECONDS = 2.0
+"""Maximum time from the signal to the exit, by a ``Stopwatch``."""
 
 PIPELINED = 15
 """Number of requests that are sent at once: as many as the server lets wait."""
@@ -60,8 +61,8 @@ def hanging(scheme: str) -> Iterator[Exporter]:
         scripted(silence) as address,
         running("--nomad.address", f"{scheme}://{address.host_port}", *intervals) as exporter,
     ):
-        assert accepted.acquire(timeout=10)
-        assert accepted.acquire(timeout=10)
+        assert accepted.acquire(timeout=PATIENCE)
+        assert accepted.acquire(timeout=PATIENCE)
         yield exporter
 
 
@@ -90,6 +91,11 @@ def during_a_slow_download() -> Iterator[Exporter]:
             yield exporter
 
 
+def has_exited(pid: int) -> bool:
+    """Return whether a child process has exited, without reaping it."""
+    return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+
+
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=lambda s: str(s.name))
 @pytest.mark.parametrize(
     "exporter_while",
@@ -98,11 +104,12 @@ def during_a_slow_download() -> Iterator[Exporter]:
 )
 def test_signal_stops_the_exporter(exporter_while: RunningExporter, number: signal.Signals) -> None:
     with exporter_while() as exporter:
-        began = time.monotonic()
-        code = exporter.stop(number)
-        seconds = time.monotonic() - began
+        stopwatch = Stopwatch(exporter.process.pid)
+        exporter.process.send_signal(number)
+        eventually(lambda: has_exited(exporter.process.pid))
+        seconds = stopwatch.seconds()
 
-    assert code == 0
+    assert exporter.process.returncode == 0
     assert seconds < MAX_SECONDS
     assert not [line for line in exporter.log if "Traceback" in line or "level=error" in line]
 
@@ -113,9 +120,16 @@ def handles(pid: int, number: signal.Signals) -> bool:
     return bool(int(caught.split()[1], 16) >> (number - 1) & 1)
 
 
+@pytest.fixture
+def dead_agent() -> Iterator[str]:
+    """Yield the URL of an agent that refuses connections."""
+    with refusing() as address:
+        yield str(address)
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="requires root")
-def test_signal_ends_a_command_that_is_process_1() -> None:
-    check = command("check", "--nomad.address=http://127.0.0.1:1", "--wait=1h", "live")
+def test_signal_ends_a_command_that_is_process_1(dead_agent: str) -> None:
+    check = command("check", f"--nomad.address={dead_agent}", "--wait=1h", "live")
     container = ["unshare", "--pid", "--fork", "--kill-child", *check]
     with subprocess.Popen(container, env=environment(), stdout=subprocess.DEVNULL) as process:
         try:
