@@ -5,6 +5,7 @@ Only what Python executes is counted, so a search of a list of texts would go un
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -18,15 +19,19 @@ from nomad_exporter.changes.differences import find_differences
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.lines import line_fields
 from nomad_exporter.cli.check import reports
+from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.routes import ROUTES
+from nomad_sim.setup import Setup
 from tests.support.answers import HEALTHY, health
+from tests.support.clusters import client_setups, elected_cluster, pass_time, server_setups
+from tests.support.discovery import INTERVAL, Watcher
 from tests.support.fleets import gossip, raft, self_answer
 from tests.support.pages import NOW, get, site_of
 from tests.support.work import work
@@ -149,6 +154,7 @@ def reload(fleet: Fleet) -> None:
 TASKS: Mapping[str, Callable[[Fleet], None]] = {
     "metrics": partial(open_page, "/metrics"),
     "status page": partial(open_page, "/?all=1", accept="text/html"),
+    "targets for Prometheus": partial(open_page, "/sd"),
     "status as text": partial(open_page, "/"),
     **{path: partial(open_page, path) for path in ("/health/live", "/health/ready", "/health/quorum")},
     **{f"check {question}": partial(check, question) for question in ("live", "ready", "quorum", "health")},
@@ -168,3 +174,93 @@ def test_work_grows_no_faster_than_the_fleet(make: Callable[[int], Iterator[tupl
     growth = {name: work(partial(task, large)) / work(partial(task, small)) for name, task in TASKS.items()}
 
     assert {name: ratio for name, ratio in growth.items() if ratio > MAX_GROWTH} == {}
+
+
+# Discovery of a simulated cluster. Its servers cause much work that does not depend on the number of clients, and
+# that would hide a growth in the ratio of two totals. So the test compares the work for each further client.
+
+
+MEDIUM = 60
+
+MAX_GROWTH_PER_CLIENT = 1.05
+"""Maximum ratio of the work for each client beyond ``MEDIUM``, and for each client from ``SMALL`` to ``MEDIUM``."""
+
+
+def machines(size: int) -> list[Setup]:
+    """Return the setups of clients, each with a name and a host of its own."""
+    setups = client_setups(size, server_setups())
+    return [replace(setup, host=f"127.0.2.{number}") for number, setup in enumerate(setups, 1)]
+
+
+def discovered_clients(size: int) -> Watcher:
+    return Watcher(cluster=elected_cluster(*server_setups(), *machines(size)))
+
+
+def clients_with_one_name(size: int) -> Watcher:
+    """Return a watcher to which all clients are called ``worker``. The simulator itself allows no duplicate names."""
+
+    def rename(_: str, reply: Reply) -> Reply:
+        return Reply(reply.status, re.sub(rb'"Name": ?"c\d+"', b'"Name":"worker"', reply.body), reply.headers)
+
+    watcher = discovered_clients(size)
+    watcher.tamper = rename
+    return watcher
+
+
+def half_listed_clients(size: int) -> Watcher:
+    """Return a watcher whose configuration lists every second client, under another name than that of its node."""
+    setups = machines(size)
+    listed = [Agent(f"listed-{setup.name}", Address("http", setup.host, 4646)) for setup in setups[::2]]
+    return Watcher(cluster=elected_cluster(*server_setups(), *setups), listed=listed)
+
+
+def work_of_discovery(make: Callable[[int], Watcher], size: int) -> dict[str, int]:
+    """Return the exporter's work for each task of discovery, without the work of the simulator."""
+    watcher = make(size)
+    exporter_work = partial(work, package="nomad_exporter")
+
+    def discover_and_log() -> None:
+        before = watcher.shown
+        watcher.discover()
+        log_discoveries([before], [watcher.shown])
+
+    def open_discovered_page(path: str) -> None:
+        site = replace(site_of(watcher.store), discoveries=[watcher.shown])
+        (route,) = (route for route in ROUTES if route.path == path)
+        route.handler(site, get(path), watcher.now())
+
+    pass_time(watcher.cluster, INTERVAL)  # The clients register.
+    watcher.poll()
+    counts = {"first round": exporter_work(discover_and_log)}
+    watcher.poll()
+    assert len(watcher.agents) == 3 + size
+    counts["round without news"] = exporter_work(discover_and_log)
+    for path in ("/sd", "/metrics", "/health/ready"):
+        counts[path] = exporter_work(partial(open_discovered_page, path))
+
+    for name, simulated in watcher.cluster.world.agents.items():
+        if simulated.client:
+            watcher.cluster.kill(name)
+    pass_time(watcher.cluster, 2 * INTERVAL)
+    watcher.poll()
+    counts["round after all clients died"] = exporter_work(discover_and_log)
+    return counts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "make", [discovered_clients, clients_with_one_name, half_listed_clients], ids=lambda make: make.__name__
+)
+def test_work_of_discovery_grows_no_faster_than_the_cluster(make: Callable[[int], Watcher]) -> None:
+    work_of_discovery(make, SMALL)  # The first run imports modules.
+    small = work_of_discovery(make, SMALL)
+    medium = work_of_discovery(make, MEDIUM)
+    large = work_of_discovery(make, LARGE)
+
+    growth = {}
+    for name in small:
+        per_early_client = (medium[name] - small[name]) / (MEDIUM - SMALL)
+        per_late_client = (large[name] - medium[name]) / (LARGE - MEDIUM)
+        growth[name] = per_late_client / per_early_client
+
+    assert {name: ratio for name, ratio in growth.items() if ratio > MAX_GROWTH_PER_CLIENT} == {}

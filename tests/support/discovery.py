@@ -64,22 +64,26 @@ class Watcher:
         for _ in range(rounds):
             pass_time(self.cluster, INTERVAL)
             self.poll()
-            polled = [entry.snapshot for entry in self.store.entries()]
-            context = RoundContext(
-                connect=lambda agent: nullcontext(self.wire(agent)),
-                clock=self.now,
-                timeout=4.0,
-                deadline=self.now() + INTERVAL,
-                listed=self.listed,
-                polled=polled,
-                max_age=INTERVAL,
-            )
-            self.discovery = refresh(self.discovery, context)
-            self.shown = without_duplicates(self.discovery, self.listed, polled)
-            self.store.replace(whole_fleet(self.listed, [self.shown]))
-            self.store.name_nodes(node_names([self.shown]))
+            self.discover()
             self.poll()
         return self
+
+    def discover(self):
+        """Run one round of discovery, and monitor the agents that it finds."""
+        polled = [entry.snapshot for entry in self.store.entries()]
+        context = RoundContext(
+            connect=lambda agent: nullcontext(self.wire(agent)),
+            clock=self.now,
+            timeout=4.0,
+            deadline=self.now() + INTERVAL,
+            listed=self.listed,
+            polled=polled,
+            max_age=INTERVAL,
+        )
+        self.discovery = refresh(self.discovery, context)
+        self.shown = without_duplicates(self.discovery, self.listed, polled)
+        self.store.replace(whole_fleet(self.listed, [self.shown]))
+        self.store.name_nodes(node_names([self.shown]))
 
     def poll(self):
         poller = Poller(

@@ -8,8 +8,11 @@ from types import FrameType
 from typing import Any
 
 
-def work(task: Callable[[], object]) -> int:
-    """Return the number of lines, calls and iterations that ``task`` takes in this thread alone."""
+def work(task: Callable[[], object], package: str = "") -> int:
+    """Return the number of lines, calls and iterations that ``task`` takes in this thread alone.
+
+    With a ``package``, count only the work in its modules.
+    """
     count = 0
 
     def trace(_frame: FrameType, _event: str, _argument: object) -> Any:
@@ -17,8 +20,13 @@ def work(task: Callable[[], object]) -> int:
         count += 1
         return trace
 
+    def trace_call(frame: FrameType, event: str, argument: object) -> Any:
+        if frame.f_globals.get("__name__", "").startswith(package):
+            return trace(frame, event, argument)
+        return None
+
     previous = sys.gettrace()
-    sys.settrace(trace)
+    sys.settrace(trace_call)
     try:
         task()
     finally:
