@@ -8,7 +8,7 @@ from __future__ import annotations
 import platform
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from typing import Literal
+from typing import NamedTuple
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
@@ -23,14 +23,19 @@ from nomad_exporter.metrics.family import Header
 from nomad_exporter.metrics.formats import Format, format_header, format_samples
 
 PAGE_SECONDS = 1.0
-"""How long scrapes share the formatted metrics."""
+"""How long the formatted metrics are cached for other scrapes."""
+
+
+class _CachedPage(NamedTuple):
+    rendered_at: Instant
+    body: bytes
 
 
 class SelfMetrics:
-    """The exporter's own metrics; each instance has its own registry.
+    """The exporter's own metrics. Each instance has its own registry.
 
-    ``dropped_lines`` returns the number of lines of the log that were dropped. Without ``has_process``, the metrics of
-    the process and of its HTTP requests are left out.
+    ``dropped_lines`` returns the number of log lines that were dropped. If ``has_process`` is false, the metrics of the
+    process and of its HTTP requests are left out.
     """
 
     def __init__(self, dropped_lines: Callable[[], int] = lambda: 0, *, has_process: bool = True) -> None:
@@ -43,12 +48,12 @@ class SelfMetrics:
             registry=self._registry,
         )
         build.labels(__version__, platform.python_version()).set(1)
-        self._skipped = Counter(
+        self._skipped_polls = Counter(
             "nomad_exporter_polls_skipped",
             "Polls skipped because the previous poll was late or had not ended.",
             registry=self._registry,
         )
-        self._steps = Counter(
+        self._clock_steps = Counter(
             "nomad_exporter_clock_steps", "Detected steps of the wall clock.", registry=self._registry
         )
         self._reload_successful = Gauge(
@@ -61,60 +66,70 @@ class SelfMetrics:
             "Time of the last successful configuration reload.",
             registry=self._registry,
         )
-        self._pages: dict[Format, tuple[Instant, bytes]] = {}
-        self._failed_reloads: set[str] = set()
-        process = self._registry if has_process else CollectorRegistry()
+        self._cache: dict[Format, _CachedPage] = {}
+        self._files_with_failed_reload: set[str] = set()
         self.requests = Requests()
-        process.register(self.requests)
-        ProcessCollector(registry=process)
-        PlatformCollector(registry=process)
-        GCCollector(registry=process)
+        if has_process:
+            self._registry.register(self.requests)
+            ProcessCollector(registry=self._registry)
+            PlatformCollector(registry=self._registry)
+            GCCollector(registry=self._registry)
 
     def count_skipped_polls(self, number: int) -> None:
-        """Count polls that were skipped because the previous one was late or had not ended."""
-        self._skipped.inc(number)
+        """Count polls that were skipped because the previous poll was late or had not ended."""
+        self._skipped_polls.inc(number)
 
     def count_clock_step(self) -> None:
         """Count a step of the wall clock."""
-        self._steps.inc()
+        self._clock_steps.inc()
 
     def record_reload(self, file: str, at: Instant | None) -> None:
-        """Record a successful reload of a kind of file at this instant; None records a failed reload."""
-        if at:
-            self._failed_reloads.discard(file)
-            self._reload_time.set(at.wall)
+        """Record the end of a reload. ``file`` is the kind of file. ``at`` is the time of a success, or else None."""
+        if at is None:
+            self._files_with_failed_reload.add(file)
         else:
-            self._failed_reloads.add(file)
-        self._reload_successful.set(not self._failed_reloads)
-        self._pages = {}  # Scripts reload, and then scrape for the result.
+            self._files_with_failed_reload.discard(file)
+            self._reload_time.set(at.wall)
+        self._reload_successful.set(0 if self._files_with_failed_reload else 1)
+        # A script that reloads and then scrapes must see the result of its reload.
+        self._cache = {}
 
     def page(self, format: Format) -> bytes:
         """Render all families, without the trailer of the format."""
-        return b"".join(part for metric in self._registry.collect() for part in _family_parts(metric, format))
+        parts: list[bytes] = []
+        for metric in self._registry.collect():
+            parts += _render_metric(metric, format)
+        return b"".join(parts)
 
     def recent_page(self, format: Format, now: Instant) -> bytes:
-        """Return a ``page`` that is less than ``PAGE_SECONDS`` old, and newer than the last reload."""
-        pages = self._pages  # A reload meanwhile replaces them, and so discards this page.
-        if format not in pages or now.since(pages[format][0]) >= PAGE_SECONDS:
-            pages[format] = now, self.page(format)
-        return pages[format][1]
+        """Return the cached ``page``. Render it again after ``PAGE_SECONDS``, and after a reload."""
+        # A reload during the rendering replaces self._cache. The outdated page then goes into the discarded cache.
+        cache = self._cache
+        cached = cache.get(format)
+        if cached is None or now.since(cached.rendered_at) >= PAGE_SECONDS:
+            cached = _CachedPage(now, self.page(format))
+            cache[format] = cached
+        return cached.body
 
 
 class Requests(Collector):
-    """The HTTP requests. Only the event loop counts them, so they need none of the locks of a ``Counter``."""
+    """The metrics of HTTP requests.
+
+    Only the event loop counts requests, so this collector does without the locks of a ``Counter``.
+    """
 
     def __init__(self) -> None:
         self.in_flight = 0
-        self._numbers: defaultdict[tuple[str, int], float] = defaultdict(float)
+        self._counts: defaultdict[tuple[str, int], float] = defaultdict(float)
         self._seconds: defaultdict[str, float] = defaultdict(float)
 
     def count(self, path: str, code: int, seconds: float) -> None:
         """Count a request that was answered after ``seconds``."""
-        self._numbers[path, code] += 1
+        self._counts[path, code] += 1
         self._seconds[path] += seconds
 
     def collect(self) -> Iterator[Metric]:
-        numbers = CounterMetricFamily(
+        requests = CounterMetricFamily(
             "nomad_exporter_http_requests", "HTTP requests answered, by path and status code.", labels=("path", "code")
         )
         seconds = CounterMetricFamily(
@@ -122,12 +137,13 @@ class Requests(Collector):
             "Time from each HTTP request to its response, as a sum.",
             labels=("path",),
         )
-        # Copies: a scrape runs in another thread.
-        for (path, code), number in self._numbers.copy().items():
-            numbers.add_metric((path, str(code)), number)
+        # A scrape runs in another thread than the event loop, so it iterates over copies.
+        for (path, code), count in self._counts.copy().items():
+            requests.add_metric((path, str(code)), count)
         for path, total in self._seconds.copy().items():
             seconds.add_metric((path,), total)
-        yield from (numbers, seconds)
+        yield requests
+        yield seconds
         yield GaugeMetricFamily(
             "nomad_exporter_http_requests_in_flight", "HTTP requests that are being answered.", float(self.in_flight)
         )
@@ -147,11 +163,16 @@ class _DroppedLines(Collector):
         )
 
 
-def _family_parts(metric: Metric, format: Format) -> Iterator[bytes]:
-    is_counter = metric.type == "counter"
-    kind: Literal["gauge", "counter"] = "counter" if is_counter else "gauge"
-    yield format_header(Header(metric.name + ("_total" if is_counter else ""), kind, metric.documentation), format)
+def _render_metric(metric: Metric, format: Format) -> Iterator[bytes]:
+    """Yield the header and the sample lines of one family of prometheus_client."""
+    if metric.type == "counter":
+        header = Header(f"{metric.name}_total", "counter", metric.documentation)
+    else:
+        header = Header(metric.name, "gauge", metric.documentation)
+    yield format_header(header, format)
     for sample in metric.samples:
-        # Creation times of counters are not exported.
-        if not sample.name.endswith("_created"):
-            yield format_samples(sample.name, tuple(sample.labels), [(tuple(sample.labels.values()), sample.value)])
+        if sample.name.endswith("_created"):
+            continue  # The creation times of counters are not exported.
+        label_names = tuple(sample.labels)
+        label_values = tuple(sample.labels.values())
+        yield format_samples(sample.name, label_names, [(label_values, sample.value)])

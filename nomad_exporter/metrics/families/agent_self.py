@@ -15,14 +15,14 @@ PREFIX = "nomad_agent_"
 _SUFFIXES = {Kind.DURATION: "_seconds", Kind.TIME: "_timestamp_seconds"}
 
 _RENAMED = {"runtime.cpu_count": "runtime_cpus"}
-"""Stats whose regular name would end like that of a counter or a histogram."""
+"""Stats that get another name, because their regular name would end in a suffix of counters or histograms."""
 
 _LIFETIMES = {
     "nomad.leader": Lifetime.TERM,
     "raft.last_contact": Lifetime.MOMENT,
     "client.last_heartbeat": Lifetime.MOMENT,
 }
-"""Stats that claim something about this moment."""
+"""Stats that describe the present moment, so that their samples end before the answer is too old."""
 
 _RESERVED_SUFFIXES = ("_total", "_count", "_sum", "_bucket", "_info", "_created")
 """Suffixes that OpenMetrics does not allow for a gauge."""
@@ -40,6 +40,8 @@ def family_name(path: str, kind: Kind) -> str:
 
 
 def _stat_family(stat: Stat) -> Family[AgentSelf]:
+    """Return the family that exports one numeric stat."""
+
     def samples(answer: AgentSelf) -> Samples:
         return one(answer.numbers.get(stat.path))
 
@@ -47,8 +49,9 @@ def _stat_family(stat: Stat) -> Family[AgentSelf]:
     return Family(family_name(stat.path, stat.kind), stat.help, f"self: stats.{stat.path}", samples, lifetime=lifetime)
 
 
-def _group_families(name: str) -> tuple[Family[AgentSelf], ...]:
-    return tuple(_stat_family(stat) for stat in stats.STATS if stat.group == name and stat.kind is not Kind.TEXT)
+def _group_families(group: str) -> tuple[Family[AgentSelf], ...]:
+    """Return a family for each numeric stat of a group, such as ``raft``."""
+    return tuple(_stat_family(stat) for stat in stats.STATS if stat.group == group and stat.kind is not Kind.TEXT)
 
 
 def _gauge(
@@ -58,6 +61,7 @@ def _gauge(
     value: Callable[[AgentSelf], Number | None],
     lifetime: Lifetime = Lifetime.MAX_AGE,
 ) -> Family[AgentSelf]:
+    """Return a family without labels. It has no sample if ``value`` returns None."""
     return Family(PREFIX + name, help, f"self: {origin}", lambda answer: one(value(answer)), lifetime=lifetime)
 
 
@@ -71,30 +75,53 @@ def _has_value(path: str) -> Callable[[AgentSelf], Number | None]:
     def has_value(answer: AgentSelf) -> Number | None:
         if path in answer.null_paths:
             return 0
-        return 1 if path in answer.texts or path in answer.numbers else None
+        if path in answer.texts or path in answer.numbers:
+            return 1
+        return None
 
     return has_value
 
 
 def _known_servers(answer: AgentSelf) -> int | None:
+    """Return how many distinct servers a client knows; None if the agent does not report them."""
     servers = answer.texts.get("client.known_servers")
-    return None if servers is None else len(set(filter(None, servers.split(","))))
+    if servers is None:
+        return None
+    return len({address for address in servers.split(",") if address})
 
 
-def _info(answer: AgentSelf) -> Samples:
+def _raft_servers_by_suffrage(answer: AgentSelf) -> Samples:
+    if answer.configuration is None:
+        return ()
+    return counts([server.suffrage for server in answer.configuration], SUFFRAGES)
+
+
+def _raft_server_info(answer: AgentSelf) -> Samples:
+    if answer.configuration is None:
+        return ()
+    return [((server.id, server.address, server.suffrage), 1) for server in answer.configuration]
+
+
+def _agent_info(answer: AgentSelf) -> Samples:
     roles = ",".join(role for role in (Role.SERVER, Role.CLIENT) if role in answer.roles)
     return info(answer.name, answer.region, answer.datacenter, answer.version, roles)
 
 
 def _text_info(*paths: str) -> Callable[[AgentSelf], Samples]:
-    return lambda answer: info(*(answer.texts.get(path, "") for path in paths))
+    """Return the samples function of an ``_info`` family whose label values are the stats at ``paths``."""
+
+    def samples(answer: AgentSelf) -> Samples:
+        texts = [answer.texts.get(path, "") for path in paths]
+        return info(*texts)
+
+    return samples
 
 
 INFO: Family[AgentSelf] = Family(
     PREFIX + "info",
     "Identity of the agent; member is the gossip name of a server or the node name of a client.",
     "self: member, config",
-    _info,
+    _agent_info,
     ("member", "nomad_region", "datacenter", "version", "role"),
     lifetime=Lifetime.CONFIGURED,
 )
@@ -150,16 +177,14 @@ FAMILIES: tuple[Family[AgentSelf], ...] = (
         PREFIX + "raft_servers",
         "Servers in the Raft configuration known to this server, by suffrage.",
         "self: stats.raft.latest_configuration",
-        lambda answer: (
-            () if answer.configuration is None else counts([s.suffrage for s in answer.configuration], SUFFRAGES)
-        ),
+        _raft_servers_by_suffrage,
         ("suffrage",),
     ),
     Family(
         PREFIX + "raft_server_info",
         "Server in the Raft configuration known to this server.",
         "self: stats.raft.latest_configuration",
-        lambda answer: [((s.id, s.address, s.suffrage), 1) for s in answer.configuration or ()],
+        _raft_server_info,
         ("id", "address", "suffrage"),
     ),
     Family(
@@ -201,9 +226,10 @@ FAMILIES: tuple[Family[AgentSelf], ...] = (
 
 
 def unknown(answer: AgentSelf, kinds: Mapping[str, Kind]) -> Iterable[tuple[Header, Number]]:
-    """Yield header and value of each stat that is not in the catalogue, named by the same rule.
+    """Yield the header and the value of each stat that is not in the catalogue. It is named like a known stat.
 
-    ``kinds`` are the kinds learned so far. A value of another kind is skipped; a zero of no known kind is a number.
+    ``kinds`` are the kinds that were inferred from earlier values. A value that does not fit its kind is skipped.
+    A stat whose kind is not known yet, for example because it has always been zero, is read as a plain number.
     """
     for path, text in answer.unknown.items():
         kind = kinds.get(path, Kind.NUMBER)
@@ -212,5 +238,6 @@ def unknown(answer: AgentSelf, kinds: Mapping[str, Kind]) -> Iterable[tuple[Head
         except ValueError:
             continue
         name = family_name(path, kind)
-        safe_name = f"{name}_stat" if name.endswith(_RESERVED_SUFFIXES) else name
-        yield Header(safe_name, "gauge", f"Stat unknown to this exporter. (self: stats.{path})"), number
+        if name.endswith(_RESERVED_SUFFIXES):
+            name += "_stat"
+        yield Header(name, "gauge", f"Stat unknown to this exporter. (self: stats.{path})"), number

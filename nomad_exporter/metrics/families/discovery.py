@@ -1,4 +1,4 @@
-"""Families about discovery: of the agents by the exporter, and of their telemetry by Prometheus."""
+"""Families about discovery: how the exporter finds agents, and which agents Prometheus cannot find through ``/sd``."""
 
 from __future__ import annotations
 
@@ -13,49 +13,78 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources.nodes import DOWN
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
+"""The values of the label ``state``."""
 
 
-def _of_regions(name: str, help: str, value: Callable[[Region], Samples], *labels: str) -> Family[Discovery]:
+def _per_region(name: str, help: str, samples_of: Callable[[Region], Samples], *labels: str) -> Family[Discovery]:
+    """Return a family with the samples of every region. The cluster and the region come before the other ``labels``."""
+
     def samples(discovery: Discovery) -> Samples:
-        regions = discovery.regions.items()
-        return [
-            ((discovery.cluster, of, *values), number) for of, region in regions for values, number in value(region)
-        ]
+        all_samples = []
+        for region_name, region in discovery.regions.items():
+            for label_values, value in samples_of(region):
+                all_samples.append(((discovery.cluster, region_name, *label_values), value))
+        return all_samples
 
-    names = ("nomad_cluster", "nomad_region", *labels)
-    return Family(f"nomad_exporter_discovery_{name}", help, "discovery", samples, names)
+    label_names = ("nomad_cluster", "nomad_region", *labels)
+    return Family(f"nomad_exporter_discovery_{name}", help, "discovery", samples, label_names)
+
+
+def _failing(region: Region) -> Samples:
+    failure = region.inventory.failure
+    if failure is None:
+        return ()
+    return [((failure.reason,), 1)]
+
+
+def _last_success(region: Region) -> Samples:
+    if region.last_success is None:
+        return ()
+    return one(region.last_success.wall)
 
 
 def _refusals(region: Region) -> list[Refusal]:
-    return [outcome for outcome in region.admissions.values() if isinstance(outcome, Refusal)]
+    """Return the reason of each agent that is not contacted."""
+    return [admission for admission in region.admissions.values() if isinstance(admission, Refusal)]
 
 
-def _agents(region: Region) -> Samples:
-    nodes = region.inventory.clients.nodes
+def _agents_by_state(region: Region) -> Samples:
     refused = len(_refusals(region))
-    filtered = sum(not found.is_selected for found in region.roster.values())
-    retired = sum(node.status == DOWN and (Role.CLIENT, node.id) not in region.roster for node in nodes)
-    numbers = (len(region.admissions) - refused, filtered, refused, retired)
-    return [((state,), number) for state, number in zip(DISCOVERED_STATES, numbers, strict=True)]
+    down_nodes = [node for node in region.inventory.clients.nodes if node.status == DOWN]
+    numbers = {
+        "polled": len(region.admissions) - refused,
+        "filtered": sum(1 for agent in region.roster.values() if not agent.is_selected),
+        "refused": refused,
+        "retired": sum(1 for node in down_nodes if (Role.CLIENT, node.id) not in region.roster),
+    }
+    return [((state,), numbers[state]) for state in DISCOVERED_STATES]
 
 
 def _answering_seeds(discovery: Discovery) -> Samples:
-    has_asked = bool(discovery.seed_infos or discovery.failed_seeds)
-    regions = discovery.regions if has_asked else ()
-    return [((discovery.cluster, region), discovery.count_answering_seeds(region)) for region in regions]
+    has_asked_seeds = bool(discovery.seed_infos or discovery.failed_seeds)
+    if not has_asked_seeds:
+        return ()
+    return [((discovery.cluster, region), discovery.count_answering_seeds(region)) for region in discovery.regions]
+
+
+def _omitted_targets(fleet: Sequence[Snapshot]) -> Samples:
+    omitted = sum(1 for snapshot in fleet if target_address(snapshot) is None and snapshot.is_polled)
+    if omitted == 0:
+        return ()
+    return one(omitted)
 
 
 DISCOVERY: tuple[Family[Discovery], ...] = (
-    _of_regions(
+    _per_region(
         "failing",
         "Whether the last discovery failed, with the reason; absent if it succeeded.",
-        lambda region: [((failure.reason,), 1)] if (failure := region.inventory.failure) else (),
+        _failing,
         "reason",
     ),
-    _of_regions(
+    _per_region(
         "last_success_timestamp_seconds",
         "Time of the last successful discovery; absent before the first.",
-        lambda region: one(region.last_success.wall if region.last_success else None),
+        _last_success,
     ),
     Family(
         "nomad_exporter_discovery_answering_seeds",
@@ -64,8 +93,8 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
         _answering_seeds,
         ("nomad_cluster", "nomad_region"),
     ),
-    _of_regions("agents", "Discovered agents by what the exporter does with them.", _agents, "state"),
-    _of_regions(
+    _per_region("agents", "Discovered agents by what the exporter does with them.", _agents_by_state, "state"),
+    _per_region(
         "refused_agents",
         "Discovered agents that are never contacted, by reason.",
         lambda region: counts(_refusals(region), Refusal),
@@ -77,5 +106,5 @@ OMITTED_TARGETS: Family[Sequence[Snapshot]] = Family(
     "nomad_exporter_sd_omitted_agents",
     "Agents left out of /sd, as no address for Prometheus is known; absent if there are none.",
     "discovery",
-    lambda fleet: one(sum(target_address(snapshot) is None and snapshot.is_polled for snapshot in fleet) or None),
+    _omitted_targets,
 )

@@ -2,15 +2,26 @@
 
 from __future__ import annotations
 
-from nomad_exporter.metrics.family import Family, Lifetime, one
+from nomad_exporter.metrics.family import Family, Lifetime, Samples, one
 from nomad_exporter.nomad.models import Health
+
+
+def _health_by_role(answer: Health) -> Samples:
+    return [((role,), int(check.ok)) for role, check in sorted(answer.plain.checks.items())]
+
+
+def _leader_reachable(answer: Health) -> Samples:
+    if answer.leader_reachable is None:
+        return ()  # The agent is no server.
+    return one(int(answer.leader_reachable))
+
 
 FAMILIES: tuple[Family[Health], ...] = (
     Family(
         "nomad_agent_healthy",
         "Whether the agent reports this role as healthy.",
         "health: ok",
-        lambda answer: [((role,), int(check.ok)) for role, check in sorted(answer.plain.checks.items())],
+        _health_by_role,
         ("role",),
         lifetime=Lifetime.MOMENT,
     ),
@@ -18,7 +29,7 @@ FAMILIES: tuple[Family[Health], ...] = (
         "nomad_agent_leader_reachable",
         "Whether this server reaches its leader.",
         "health: server.ok, plain and ?stale",
-        lambda answer: one(None if answer.leader_reachable is None else int(answer.leader_reachable)),
+        _leader_reachable,
         lifetime=Lifetime.MOMENT,
     ),
 )

@@ -10,20 +10,26 @@ from nomad_exporter.nomad.sources.members import REGIONS_LIMIT
 
 
 def _count_by_region_and_status(answer: Members) -> Samples:
-    tally = Counter((member.region, member.status) for member in answer.members)
-    regions = sorted({member.region for member in answer.members})[:REGIONS_LIMIT]
-    return [((region, status), tally[region, status]) for region in regions for status in MEMBER_STATUSES]
+    """Return the number of members for each region and status, zeros included."""
+    numbers = Counter((member.region, member.status) for member in answer.members)
+    regions = sorted({member.region for member in answer.members})
+    samples = []
+    for region in regions[:REGIONS_LIMIT]:
+        for status in MEMBER_STATUSES:
+            samples.append(((region, status), numbers[region, status]))
+    return samples
 
 
 def _statuses(answer: Members) -> Samples:
-    return [
-        ((member.name, *status), value)
-        for member in answer.members
-        for status, value in states(member.status or None, MEMBER_STATUSES)
-    ]
+    """Return a sample for each member and each possible status. Leave out a member whose status is not known."""
+    samples = []
+    for member in answer.members:
+        for (status,), value in states(member.status or None, MEMBER_STATUSES):
+            samples.append(((member.name, status), value))
+    return samples
 
 
-def _info(member: Member) -> tuple[str, ...]:
+def _info_labels(member: Member) -> tuple[str, ...]:
     return (
         member.name,
         member.id,
@@ -32,12 +38,12 @@ def _info(member: Member) -> tuple[str, ...]:
         member.datacenter,
         member.build,
         member.raft_version,
-        _text(member.protocol),
-        _text(member.delegate),
+        _label_value(member.protocol),
+        _label_value(member.delegate),
     )
 
 
-def _text(number: int | None) -> str:
+def _label_value(number: int | None) -> str:
     return "" if number is None else str(number)
 
 
@@ -60,7 +66,7 @@ FAMILIES: tuple[Family[Members], ...] = (
         "nomad_agent_member_info",
         "Gossip metadata of the member; address is its RPC address.",
         "members: Name, Addr, Tags, ProtocolCur, DelegateCur",
-        lambda answer: [(_info(member), 1) for member in answer.members],
+        lambda answer: [(_info_labels(member), 1) for member in answer.members],
         ("member", "id", "address", "nomad_region", "datacenter", "build", "raft_version", "protocol", "delegate"),
     ),
 )

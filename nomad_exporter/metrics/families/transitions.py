@@ -1,4 +1,4 @@
-"""Families that count transitions between the answers of an agent; present even while the agent is down."""
+"""Families that count transitions between the answers of an agent. They are exported even while the agent is down."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ _FROM_TO = ("from", "to")
 
 
 def _counter(transition: Transition, help: str, origin: str, labels: tuple[str, ...] = ()) -> Family[History]:
+    """Return the family that counts one kind of transition."""
+
     def samples(history: History) -> Samples:
         return history.counts.get(transition, {}).items()
 
@@ -18,12 +20,12 @@ def _counter(transition: Transition, help: str, origin: str, labels: tuple[str, 
 
 
 def _last_changes(history: History) -> Samples:
-    """Return the time of the newest transition of each kind of change."""
-    newest: dict[tuple[str, ...], float] = {}
+    """Return for each value of the label ``change`` the time of its newest transition."""
+    newest: dict[str, float] = {}
     for transition, change in CHANGES.items():
         if transition in history.changed:
-            newest[change,] = max(history.changed[transition], newest.get((change,), 0.0))
-    return newest.items()
+            newest[change] = max(history.changed[transition], newest.get(change, 0.0))
+    return [((change,), changed_at) for change, changed_at in newest.items()]
 
 
 CHANGES: Mapping[Transition, str] = {
