@@ -1,4 +1,8 @@
-"""What is served, and to whom: all pages to allowed clients, and probes to everyone at addresses of their own."""
+"""The listeners of the web server.
+
+The main listener serves all paths, with the TLS and the passwords of the web configuration. The optional probe listener
+has addresses of its own, and serves only the probes, to everyone.
+"""
 
 from __future__ import annotations
 
@@ -20,15 +24,16 @@ from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, build_routes, respon
 from nomad_exporter.web.site import Site
 
 PROBE_SHARE = 1 / 3
-"""The share of all connections that is left to probes, if they have addresses of their own."""
+"""The share of all connections that is reserved for the probe listener, if there is such a listener."""
 
 GetSite = Callable[[], Site]
+"""Returns the current site. A reload or a round of discovery replaces the site."""
 
 
 def check_telemetry_path(config: ServerConfig) -> None:
-    """Raise ConfigError if the path of the metrics is already the path of something else."""
-    others = {route.path for route in ROUTES} - {"/", "/metrics"}
-    if config.telemetry_path in others:
+    """Raise ConfigError if the path of the metrics is already the path of another route."""
+    other_paths = {route.path for route in ROUTES} - {"/", "/metrics"}
+    if config.telemetry_path in other_paths:
         raise ConfigError("telemetry_path", f"must not be the path of another page (got {config.telemetry_path!r})")
 
 
@@ -36,24 +41,27 @@ def open_listeners(
     config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int
 ) -> list[Listener]:
     """Return the listeners that ``config`` describes. Raises ConfigError if an address cannot be used."""
-    probe_connections = round(max_connections * PROBE_SHARE) if config.probe_listen else 0
-    main = _open_main(config, web, get_site, max_connections - probe_connections)
     if not config.probe_listen:
-        return [main]
-    return [main, _open_probes(config, get_site, probe_connections)]
+        return [_open_main(config, web, get_site, max_connections)]
+    probe_connections = round(max_connections * PROBE_SHARE)
+    main = _open_main(config, web, get_site, max_connections - probe_connections)
+    probes = _open_probes(config, get_site, probe_connections)
+    return [main, probes]
 
 
 def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, max_connections: int) -> Listener:
-    """Return the listener for all pages. Every request passes the functions from the last to the first."""
+    """Return the listener for all paths."""
+    # Each middleware wraps the handler before it. So a request passes them from the bottom to the top.
     routes = build_routes(config.telemetry_path)
     respond = responder(get_site, clock.now, routes)
     respond = with_limit(respond, config.telemetry_path, config.max_requests)
     respond = with_prefix(respond, config.route_prefix)
-    respond = Guard(lambda: web.value).protect(respond) if config.web_config_file else respond
+    if config.web_config_file:
+        respond = Guard(lambda: web.value).protect(respond)
     paths = {config.route_prefix + route.path for route in routes}
     respond = with_metrics(respond, paths, get_site().self_metrics, time.monotonic)
     return Listener(
-        sockets=_inherit() if config.systemd_socket else _listen("listen", config.listen, config.socket_mode),
+        sockets=_main_sockets(config),
         application=request_response(respond),
         protocol=limited_protocol(max_connections),
         get_context=lambda: web.value.context,
@@ -61,10 +69,12 @@ def _open_main(config: ServerConfig, web: CurrentWebConfig, get_site: GetSite, m
 
 
 def _open_probes(config: ServerConfig, get_site: GetSite, max_connections: int) -> Listener:
-    """Return the plain listener for probes, which a kubelet without a certificate or a password can send."""
+    """Return the listener for probes. It has no TLS and no passwords, because a kubelet has no credentials."""
     respond = responder(get_site, clock.now, PROBE_ROUTES)
-    respond = respond if config.probe_details else without_details(respond)
-    respond = with_metrics(respond, {route.path for route in PROBE_ROUTES}, get_site().self_metrics, time.monotonic)
+    if not config.probe_details:
+        respond = without_details(respond)
+    paths = {route.path for route in PROBE_ROUTES}
+    respond = with_metrics(respond, paths, get_site().self_metrics, time.monotonic)
     return Listener(
         sockets=_listen("probe_listen", config.probe_listen, config.socket_mode),
         application=request_response(respond),
@@ -72,14 +82,23 @@ def _open_probes(config: ServerConfig, get_site: GetSite, max_connections: int) 
     )
 
 
+def _main_sockets(config: ServerConfig) -> list[socket.socket]:
+    """Return the sockets of the main listener. Raises ConfigError."""
+    if config.systemd_socket:
+        return _sockets_from_systemd()
+    return _listen("listen", config.listen, config.socket_mode)
+
+
 def _listen(field: str, addresses: Sequence[Listen], mode: int) -> list[socket.socket]:
+    """Return a listening socket for each address. Raises a ConfigError about the setting ``field``."""
     try:
         return [listen(address, mode) for address in addresses]
     except CannotListen as error:
         raise ConfigError(field, str(error)) from None
 
 
-def _inherit() -> list[socket.socket]:
+def _sockets_from_systemd() -> list[socket.socket]:
+    """Return the sockets that systemd has passed to the process. Raises ConfigError."""
     try:
         sockets = inherited()
     except CannotListen as error:
@@ -91,5 +110,5 @@ def _inherit() -> list[socket.socket]:
 
 
 def format_address(listening: socket.socket) -> str:
-    """Return the address of a socket; its port may have been chosen by the system."""
+    """Return the address of a socket as text. If port 0 was configured, it has the port that the system chose."""
     return str(address_of(listening))
