@@ -12,15 +12,25 @@ from nomad_sim.incidents.expectations import (
     poll_failing,
     servers_unreachable,
 )
-from nomad_sim.incidents.scenario import SERVERS, Action, ApiCall, Incident, Requirements, Role, Step
+from nomad_sim.incidents.scenario import SERVERS, Action, ApiCall, Expectation, Incident, Requirements, Role, Step
 
 TOKEN_CACHE_EXPIRY = 35.0
 """Seconds until a client's cached token has expired."""
 
-_STATE_UNKNOWN = (
-    equals("nomad_agent_up", 0),
-    poll_failing("self", "timeout"),
-    absent("nomad_exporter_poll_failing", source="health"),
+_ONLY_HEALTH_RESPONDS = Expectation(
+    (Role.CLIENT,),
+    live="ok",
+    ready="servers_unreachable",
+    quorum="not_a_voter",
+    samples=(equals("nomad_agent_up", 0), absent("nomad_exporter_poll_failing", source="health")),
+    after=TOKEN_CACHE_EXPIRY,
+)
+# Transient, because each timeout of self hides the client's health until the next poll of health.
+_HEALTHY_DESPITE_TIMEOUTS = Expectation(
+    (Role.CLIENT,),
+    samples=(equals("nomad_agent_healthy", role="client"), poll_failing("self", "timeout")),
+    after=TOKEN_CACHE_EXPIRY,
+    transient=True,
 )
 _PARTITION = Action("partition", (Role.CLIENT,))
 _HEAL = Action("heal", (Role.CLIENT,))
@@ -56,10 +66,7 @@ CLIENT_CUT_OFF_ACL = Incident(
         Step(
             "The client is partitioned. When its cached token has expired, only its health responds.",
             (_PARTITION,),
-            (
-                servers_unreachable(Role.CLIENT, after=TOKEN_CACHE_EXPIRY, samples=_STATE_UNKNOWN),
-                healthy(SERVERS),
-            ),
+            (_ONLY_HEALTH_RESPONDS, _HEALTHY_DESPITE_TIMEOUTS, healthy(SERVERS)),
         ),
         Step("The partition ends.", (_HEAL,), (client_ready(Role.CLIENT, after=HEARTBEAT),)),
     ),
