@@ -35,7 +35,7 @@ test: $(INSTALLED)
 	$(PYTEST) -m "not alone" $(ARGS) || [ $$? -eq 5 ]
 	$(BIN)/python -m pytest -m alone $(ARGS) $(if $(findstring --cov,$(ARGS)),--cov-append) || [ $$? -eq 5 ]
 
-# The whole demo with its incidents, and real parts such as Prometheus; a test skips if its part is not installed.
+# The whole demo, and real parts such as Prometheus; a test skips if its part is not installed.
 system:
 	@$(MAKE) --no-print-directory test ARGS="tests/system $(ARGS)"
 

@@ -145,7 +145,7 @@ class Incident:
     requirements: Requirements = Requirements()
     alerts: tuple[str, ...] = ()
     strict: bool = False
-    """Whether tests check that servers are safe to stop exactly while all of them are running voters."""
+    """Whether tests check that every server is safe to stop whenever all of them are running voters."""
 
     @property
     def summary(self) -> str:

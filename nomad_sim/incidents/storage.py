@@ -22,9 +22,6 @@ NEXT_WRITE = 10.0
 STUCK_QUEUE = 2 * NEXT_WRITE + 30.0
 """The time until two writes have reached a hung state machine and one of them has waited for half a minute."""
 
-MANY_POLLS = 100
-"""Polls in half a minute, for which the exporter waits however fast the cluster is."""
-
 DISK_FULL = Incident(
     "disk-full",
     "A follower's disk is full: the follower answers, but stores no new Raft entries.",
@@ -56,14 +53,7 @@ STATE_MACHINE_HUNG = Incident(
             (Action("hang-state-machine", (Role.LEADER,)),),
             (
                 Expectation((Role.LEADER,), live="ok", ready="ok", quorum="ok"),
-                Expectation(
-                    FOLLOWERS,
-                    live="ok",
-                    ready="ok",
-                    quorum="insufficient_evidence",
-                    after=STUCK_QUEUE,
-                    within_polls=MANY_POLLS,
-                ),
+                Expectation(FOLLOWERS, live="ok", ready="ok", quorum="insufficient_evidence", after=STUCK_QUEUE),
                 client_ready(Role.CLIENT),
             ),
         ),

@@ -92,7 +92,12 @@ def load(configuration: Configuration) -> Config:
     with TemporaryDirectory() as directory:
         file = Path(directory, "fleet.yml")
         file.write_text(json.dumps(_document(configuration)))
-        return _load({}, {}, file)
+        return load_file(file)
+
+
+def load_file(file: Path) -> Config:
+    """Return what the exporter makes of a configuration file, without flags or environment variables."""
+    return _load({}, {}, file)
 
 
 def _load(flags: dict[str, Any], environment: dict[str, str], file: Path | None) -> Config:

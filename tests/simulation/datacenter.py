@@ -14,7 +14,7 @@ from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.raft_log import Configuration
 from nomad_sim.setup import Setup
 from tests.simulation.history import History
-from tests.simulation.machines import BALANCER, address_of, introduced, other_cluster, own_cluster
+from tests.simulation.machines import BALANCER, address_of, introduced, other_cluster
 from tests.support.clusters import leaders
 from tests.support.sim_requests import MONITOR
 
@@ -53,9 +53,9 @@ class NoListener(Enum):
 class Datacenter:
     """All that is outside the exporter. Agents are known by their names in the simulator, such as ``s1.global``."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: History, cluster: Cluster) -> None:
         self.history = history
-        self.cluster = own_cluster(history)
+        self.cluster = cluster
         self.world = self.cluster.world
         self.api = _api(self.cluster)
         self.other: NomadApi | None = None

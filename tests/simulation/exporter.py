@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from functools import partial
 from typing import Any, cast
 
@@ -32,21 +33,7 @@ class RunningExporter:
         """The addresses that have answered while they led to the monitored cluster."""
         self._datacenter = datacenter
         self._answers: dict[tuple[str, str, Process], list[float]] = {}
-        transport = partial(
-            SimulatedTransport,
-            loop=self.loop,
-            datacenter=datacenter,
-            on_token=self._record_token,
-            on_answer=self._record_answer,
-        )
-        # The parts have the methods of the real ones, but do not inherit from them.
-        runtime = cast(Any, Runtime)(
-            clock=self.loop.clock,
-            transport=transport,
-            schedule=partial(SimulatedSchedule, self.loop, datacenter.history.chance),
-            workers=SimulatedWorkers,
-            chore=partial(SimulatedChore, self.loop),
-        )
+        runtime = simulated_runtime(self.loop, datacenter, self._record_token, self._record_answer)
         self._exporter = Exporter(load(configuration), lambda: load(self.configuration), runtime=runtime)
         self._exporter.start()
 
@@ -61,13 +48,7 @@ class RunningExporter:
 
     def get(self, target: str) -> Response:
         """Return the response to a GET request for a path and a query."""
-        request = get(target)
-        try:
-            response = _HANDLERS[request.path](self._exporter.site, request, self.loop.clock())
-        except HTTPError as error:
-            return error.to_response()
-        assert isinstance(response, Response)
-        return response
+        return respond(self._exporter, self.loop, target)
 
     def first_answer(self, name: str, path: str, agent: Agent, since: float) -> float | None:
         """Return when the present process of ``agent`` first answered a request that the exporter meant for ``name``.
@@ -86,6 +67,34 @@ class RunningExporter:
             self.known_addresses.add(answer.address)
         if answer.status == 200 or answer.path == "/v1/agent/health":
             self._answers.setdefault((answer.name, answer.path, answer.process), []).append(self.loop.now)
+
+
+def simulated_runtime(
+    loop: Loop,
+    datacenter: Datacenter,
+    on_token: Callable[[str], None] = lambda _: None,
+    on_answer: Callable[[Answer], None] = lambda _: None,
+) -> Runtime:
+    """Return the parts with which an exporter runs on ``loop``. The callbacks go to each ``SimulatedTransport``."""
+    # The parts have the methods of the real ones, but do not inherit from them.
+    return cast(Any, Runtime)(
+        clock=loop.clock,
+        transport=partial(SimulatedTransport, loop=loop, datacenter=datacenter, on_token=on_token, on_answer=on_answer),
+        schedule=partial(SimulatedSchedule, loop, datacenter.history.chance),
+        workers=SimulatedWorkers,
+        chore=partial(SimulatedChore, loop),
+    )
+
+
+def respond(exporter: Exporter, loop: Loop, target: str) -> Response:
+    """Return the exporter's response to a GET request for a path and a query, at the present time of ``loop``."""
+    request = get(target)
+    try:
+        response = _HANDLERS[request.path](exporter.site, request, loop.clock())
+    except HTTPError as error:
+        return error.to_response()
+    assert isinstance(response, Response)
+    return response
 
 
 def describe(response: Response) -> str:

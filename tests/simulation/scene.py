@@ -10,14 +10,14 @@ from tests.simulation.configuration import Configuration, up_to_date
 from tests.simulation.datacenter import Datacenter
 from tests.simulation.exporter import RunningExporter
 from tests.simulation.history import History
-from tests.simulation.machines import address_of
+from tests.simulation.machines import address_of, own_cluster
 
 
 class Scene:
     """What the actions change, and what the invariants observe."""
 
     def __init__(self, history: History) -> None:
-        self.datacenter = Datacenter(history)
+        self.datacenter = Datacenter(history, own_cluster(history))
         configuration = up_to_date(Configuration(history.has_acl), self.datacenter)
         self.exporter = RunningExporter(self.datacenter, configuration)
 

@@ -74,13 +74,19 @@ class SimulatedTransport:
         self._loop.sleep(min(LATENCY_SECONDS, seconds))
         if self._is_closed:
             return _RESET
-        self.token = self.agent.credentials.token
+        self.token = self._read_token()
         if self.token:
             self._on_token(self.agent.address.host)
         listener = self._connect(deadline)
         if isinstance(listener, Failure):
             return listener
         return self._exchange(listener, path, deadline)
+
+    def _read_token(self) -> Secret | None:
+        credentials = self.agent.credentials
+        if credentials.token_file:
+            return Secret(credentials.token_file.read_text())
+        return credentials.token
 
     def _connect(self, deadline: float) -> Listener | Failure:
         """Return the agent behind the idle connection, or else behind a new one."""

@@ -1,14 +1,10 @@
-"""Scrapes of an exporter: its metrics, every verdict by path, and its metrics again."""
+"""The samples in a response of ``/metrics``, and the metrics of the verdicts."""
 
 from __future__ import annotations
 
-import json
 import re
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-
-from urllib3 import HTTPConnectionPool
 
 QUESTIONS = {"live": "nomad_agent_live", "ready": "nomad_agent_ready", "quorum": "nomad_agent_safe_to_stop"}
 """The metric of each question; the question is the last part of its path."""
@@ -38,48 +34,6 @@ class Page:
         return found[0] if found else None
 
 
-@dataclass(frozen=True)
-class Verdict:
-    """The response to a question about an agent."""
-
-    status: int
-    reason: str
-
-
-@dataclass(frozen=True)
-class Scrape:
-    """The verdicts of all agents, requested between two scrapes of the metrics.
-
-    One of the two scrapes shows the same state as a verdict, unless the state changed twice in between.
-    ``began`` and ``ended`` are Unix times.
-    """
-
-    before: Page
-    verdicts: Mapping[tuple[str, str], Verdict]
-    after: Page
-    began: float
-    ended: float
-
-    @property
-    def pages(self) -> tuple[Page, Page]:
-        return self.before, self.after
-
-    @property
-    def seconds(self) -> float:
-        """The duration of the scrape."""
-        return self.ended - self.began
-
-    @property
-    def agents(self) -> list[str]:
-        """The agents that were monitored at both scrapes."""
-        return [agent for agent, question in self.verdicts if question == "live"]
-
-
-def page(pool: HTTPConnectionPool) -> Page:
-    """Scrape the metrics."""
-    return parse_page(pool.request("GET", "/metrics").data.decode())
-
-
 def parse_page(text: str) -> Page:
     """Return the samples in a response of ``/metrics``."""
     samples: dict[str, list[tuple[Mapping[str, str], float]]] = {}
@@ -89,20 +43,3 @@ def parse_page(text: str) -> Page:
             name, _, labels = series.partition("{")
             samples.setdefault(name, []).append((dict(_LABEL.findall(labels)), float(value)))
     return Page(samples)
-
-
-def scrape(pool: HTTPConnectionPool) -> Scrape:
-    """Scrape the metrics and request every verdict about the agents that are monitored before and after."""
-    began = time.time()
-    before = page(pool)
-    keys = [(agent, question) for agent in before.agents for question in QUESTIONS]
-    verdicts = {key: _verdict(pool, *key) for key in keys}
-    after = page(pool)
-    ended = time.time()
-    monitored = {key: verdict for key, verdict in verdicts.items() if key[0] in after.agents}
-    return Scrape(before, monitored, after, began, ended)
-
-
-def _verdict(pool: HTTPConnectionPool, agent: str, question: str) -> Verdict:
-    response = pool.request("GET", f"/health/{question}?agent={agent}")
-    return Verdict(response.status, json.loads(response.data).get("reason", "") if response.status != 404 else "")

@@ -1,81 +1,131 @@
-"""Every incident, run by a demo as a process: the exporter meets the expectations of each step."""
+"""A few incidents, run by the demo with real processes. tests/unit/simulation/test_incidents.py plays the others.
+
+These incidents expect only states that last until the next step. So a busy machine needs more time to show a state,
+but cannot miss it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
-from itertools import takewhile
-from urllib.parse import urlsplit
+import json
+from collections.abc import Mapping
+from itertools import product, takewhile
+from typing import Any
 
 import pytest
-from urllib3 import HTTPConnectionPool
 
 from nomad_sim.incidents.catalogue import INCIDENTS
-from nomad_sim.incidents.scenario import Incident, Requirements
-from tests.support.demo import running_demo
-from tests.support.incident_checks import INTERVAL, PACE, IncidentCheck
-from tests.support.profiles import share
-from tests.support.scraping import QUESTIONS, Page, page
-from tests.support.waiting import PATIENCE, eventually
+from nomad_sim.incidents.scenario import SERVERS, Incident, Role, Step
+from tests.support.demo import Demo, running_demo
+from tests.support.exporter import run
+from tests.support.incident_checks import Names, Observation, observe, unmet_parts
+from tests.support.scraping import QUESTIONS, Page
+from tests.support.waiting import PATIENCE, eventually, eventually_equal
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]  # A test may wait for the demos of others.
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
-PARALLEL_DEMOS = 2
-"""The number of demos that run at the same time."""
+WITH_TLS = [name for name, incident in INCIDENTS.items() if incident.requirements.tls]
+"""The incidents that the simulation cannot play."""
 
+END_TO_END = ["full-restart", "second-cluster"]
+"""The first incident closes and reopens real ports. The second one makes the demo reload its exporter by a signal."""
 
-def arguments(requirements: Requirements) -> list[str]:
-    """Return the command line of a demo that can run the incident."""
-    flags = [flag for flag, required in (("--acl", requirements.acl), ("--tls", requirements.tls)) if required]
-    size = (
-        "--clients",
-        str(requirements.clients),
-        "--regions",
-        str(requirements.regions),
-        "--version",
-        requirements.versions[0],
-    )
-    return [*size, "--pace", str(PACE), "--interval", str(INTERVAL), *flags]
+PACE = "5"
+
+LONG_PATIENCE = 3 * PATIENCE
+"""The maximum seconds for a state that takes an election and several polls."""
+
+CHECK_TIMEOUT = "10s"
 
 
-def is_settled(scraped: Page) -> bool:
-    """Return whether every verdict is yes; the quorum needs more polls for that than readiness."""
-    return all(value == 1 for metric in QUESTIONS.values() for _, value in scraped.samples[metric])
+def look_at(demo: Demo) -> Observation:
+    def get(target: str) -> tuple[int, str]:
+        response = demo.get(demo.exporter + target)
+        return response.status_code, response.text
+
+    return observe(get)
 
 
-def run_all_steps(incident: Incident) -> None:
-    """Run all steps and check the expectations of each."""
-    with running_demo(*arguments(incident.requirements)) as demo:
-        address = urlsplit(demo.exporter)
-        pool = HTTPConnectionPool(address.hostname or "", address.port, timeout=PATIENCE, retries=False)
-        with pool:
-            eventually(lambda: is_settled(page(pool)), patience=3 * PATIENCE)  # A busy machine starts demos slowly.
-            check = IncidentCheck(demo, incident, pool, page(pool))
-            for number, step in enumerate(incident.steps, 1):
-                check.run_step(number, step)
-            assert not incident.strict or check.phases == {"calm", "degraded"}
+def verdicts_that_are_no(demo: Demo) -> list[tuple[str, str]]:
+    return [key for key, verdict in look_at(demo).verdicts.items() if not verdict.is_yes]
 
 
-@pytest.fixture(scope="module")
-def runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Future[None]]]:
-    """Start every incident whose test is selected, several at a time; return the results by name."""
-    calls = [getattr(item, "callspec", None) for item in request.session.items if item.path == request.path]
-    selected = [call.params["incident"] for call in calls if call]
-    longest_first = sorted(selected, key=lambda incident: len(incident.steps), reverse=True)
-    executor = ThreadPoolExecutor(PARALLEL_DEMOS)
-    try:
-        yield {incident.name: executor.submit(run_all_steps, incident) for incident in longest_first}
-    finally:
-        executor.shutdown(cancel_futures=True)
+def run_step(demo: Demo, incident: Incident, number: int) -> Mapping[Role, Names]:
+    """Apply the faults of a step, and return the agent in each role."""
+    response = demo.run_incident(f"{incident.name}/{number}")
+    assert response.status_code == 200, response.text
+    # With a single region, the exporter's name of an agent has no region.
+    return {Role(role): Names(member.removesuffix(".global"), member) for role, member in demo.roles().items()}
+
+
+def wait_for_health_polls(demo: Demo, count: int) -> None:
+    """Return when the exporter has polled the health of every agent ``count`` more times."""
+    first_page = look_at(demo).page
+
+    def polls(page: Page, agent: str) -> float:
+        return sum(page.values("nomad_exporter_polls_total", agent=agent, source="health"))
+
+    def has_polled() -> bool:
+        page = look_at(demo).page
+        return all(polls(page, agent) - polls(first_page, agent) >= count for agent in page.agents)
+
+    eventually(has_polled, LONG_PATIENCE)
+
+
+def wait_for_expectations(demo: Demo, step: Step, roles: Mapping[Role, Names], first_page: Page) -> None:
+    """Return when the exporter meets all expectations of a step at the same time."""
+    assert not any(expectation.transient for expectation in step.expectations), "a busy machine could miss this state"
+    # An expectation such as "stays live" proves nothing until the exporter has had the polls to get it wrong.
+    wait_for_health_polls(demo, max(expectation.within_polls for expectation in step.expectations))
+
+    def unmet() -> list[str]:
+        seen = look_at(demo)
+        return [part for expectation in step.expectations for part in unmet_parts(expectation, roles, first_page, seen)]
+
+    eventually_equal(unmet, [], LONG_PATIENCE)
+
+
+def check(demo: Demo, question: str) -> Mapping[str, Mapping[str, Any]]:
+    """Return the finding about each agent of the command ``check``, which polls the agents itself."""
+    result = run("check", "--config.file", demo.config_file, "--timeout", CHECK_TIMEOUT, "--json", question)
+    findings = json.loads(result.stdout)["agents"]
+    assert (result.returncode == 0) is all(finding["ok"] for finding in findings)
+    return {finding["agent"]: finding for finding in findings}
+
+
+def compare_with_check(demo: Demo, step: Step, roles: Mapping[Role, Names]) -> None:
+    """Assert that the command ``check`` also finds what a step expects."""
+    findings = {question: check(demo, question) for question in QUESTIONS}
+    for expectation in step.expectations:
+        for role, (question, reason) in product(expectation.roles, expectation.reasons.items()):
+            agent = roles[role].agent
+            if question != "quorum":
+                assert findings[question][agent]["reason"] == reason
+            elif role in SERVERS and expectation.ready == "ok":
+                # The exporter knows a failed server from its earlier answers, but a single check does not.
+                # So only the servers that work are compared, and the reason of a no may differ.
+                assert findings[question][agent]["ok"] is (reason == "ok")
+
+
+@pytest.mark.parametrize("name", [*WITH_TLS, *END_TO_END])
+def test_exporter_meets_expectations_of_incident(name: str) -> None:
+    incident = INCIDENTS[name]
+    flags = ["--tls"] if incident.requirements.tls else []
+    with running_demo("--pace", PACE, "--clients", "1", *flags) as demo:
+        eventually_equal(lambda: verdicts_that_are_no(demo), [], LONG_PATIENCE)
+        first_page = look_at(demo).page
+
+        for number, step in enumerate(incident.steps, 1):
+            roles = run_step(demo, incident, number)
+            wait_for_expectations(demo, step, roles, first_page)
+            compare_with_check(demo, step, roles)
 
 
 def is_progress(line: str) -> bool:
     return not line.startswith(("token-revoked is complete", "token-revoked stopped"))
 
 
-@pytest.mark.usefixtures("runs")  # The other incidents start meanwhile.
 def test_incident_of_command_line_prints_its_steps() -> None:
-    with running_demo("--incident", "token-revoked", "--pace", str(PACE)) as demo:
+    with running_demo("--incident", "token-revoked", "--pace", "10") as demo:
         assert demo.process.stdout
         lines = list(takewhile(is_progress, (line.rstrip() for line in demo.process.stdout)))
 
@@ -86,8 +136,3 @@ def test_incident_of_command_line_prints_its_steps() -> None:
         "token-revoked, step 2 of 2:",
     ]
     assert any("live ok, ready ok, quorum unknown" in line for line in lines)
-
-
-@pytest.mark.parametrize("incident", share(INCIDENTS.values()), ids=lambda incident: incident.name)
-def test_exporter_meets_expectations_of_incident(incident: Incident, runs: dict[str, Future[None]]) -> None:
-    runs[incident.name].result()

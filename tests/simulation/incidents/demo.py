@@ -1,0 +1,115 @@
+"""The demo in simulated time: its own cluster, runner of incidents and exporter configuration, but no sockets."""
+
+from __future__ import annotations
+
+from collections.abc import Coroutine, Mapping, Sequence
+from pathlib import Path
+
+from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.config.model import Config
+from nomad_sim import layout
+from nomad_sim.faults import EXPORTER_TOKEN
+from nomad_sim.incidents.runner import IncidentRunner
+from nomad_sim.incidents.scenario import Incident, Role
+from nomad_sim.model.agents import Agent
+from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.timing import Timing
+from nomad_sim.options import Options
+from nomad_sim.processes import Credentials, write_exporter_config
+from nomad_sim.run import CLUSTER_AGE_SECONDS
+from nomad_sim.runtime import ClusterServer
+from nomad_sim.setup import Setup
+from tests.simulation.configuration import load_file
+from tests.simulation.datacenter import Datacenter
+from tests.simulation.exporter import respond, simulated_runtime
+from tests.simulation.history import History
+from tests.simulation.loop import Loop
+from tests.support.incident_checks import Names
+from tests.support.sim_requests import MONITOR
+
+
+class SimulatedDemo:
+    """A demo with these ``options``, from its start until ``stop``. The exporter's files are written to ``folder``."""
+
+    def __init__(self, options: Options, folder: Path) -> None:
+        self.options = options
+        self._folder = folder
+        self.cluster = Cluster(layout.setups(options, None), Timing(), options.seed, 0.0)
+        self.cluster.advance(CLUSTER_AGE_SECONDS)
+        datacenter = Datacenter(History(chance=options.seed), self.cluster)
+        self._loop = Loop(self.now, datacenter.advance)
+
+        self._server = _ServerWithoutSockets(datacenter.api, lambda: self.now, {EXPORTER_TOKEN: MONITOR})
+        self._server.on_change = self._reload_exporter
+        self._runner = IncidentRunner(self._server, datacenter.api, options.pace, print)
+
+        runtime = simulated_runtime(self._loop, datacenter)
+        self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
+        self._exporter.start()
+
+    @property
+    def now(self) -> float:
+        """The simulated time in seconds."""
+        return self.cluster.world.now
+
+    @property
+    def agents(self) -> Mapping[str, Agent]:
+        """The true state of each monitored agent, by its name in the exporter."""
+        has_regions = self.options.regions > 1
+        return {layout.exporter_name(agent.setup, has_regions): agent for agent in self._runner.agents.values()}
+
+    def run_step(self, incident: Incident, number: int) -> Mapping[Role, Names]:
+        """Apply the faults of a step, and return the agent in each role. No time passes."""
+        _run_without_waiting(self._runner.run_step(incident, number))
+        assert self._runner.progress
+        role_map = self._runner.progress.role_map
+        return {role: Names(holder.agent, holder.member) for role, holder in role_map.items()}
+
+    def pass_time(self, seconds: float) -> None:
+        """Let the cluster and the exporter run."""
+        self._loop.run_until(self.now + seconds)
+
+    def get(self, target: str) -> tuple[int, str]:
+        """Return the status and the body of the exporter's response to a path and a query."""
+        response = respond(self._exporter, self._loop, target)
+        return response.status_code, response.body.decode()
+
+    def stop(self) -> None:
+        """End the exporter with all its requests."""
+        self._loop.close()
+
+    def _load_config(self) -> Config:
+        credentials = Credentials()
+        if self.options.acl:
+            token_file = self._folder / "token"
+            token_file.write_text(MONITOR)
+            credentials = Credentials(token_file=str(token_file))
+        return load_file(write_exporter_config(self.options, self._server.monitored, credentials, self._folder))
+
+    def _reload_exporter(self, monitored: Sequence[Setup]) -> None:
+        self._exporter.reload()
+
+
+class _NoListener:
+    """Stands in for the HTTP server of an agent. The simulated transport calls the agent's API directly."""
+
+    async def start(self) -> None:
+        pass
+
+    async def stop(self) -> None:
+        pass
+
+
+class _ServerWithoutSockets(ClusterServer):
+    def _create_listener(self, setup: Setup) -> _NoListener:
+        return _NoListener()
+
+
+def _run_without_waiting(coroutine: Coroutine[object, None, None]) -> None:
+    """Run a coroutine to its end. There is no event loop, so the coroutine cannot wait for real time or a socket."""
+    try:
+        coroutine.send(None)
+    except StopIteration:
+        return
+    coroutine.close()
+    raise AssertionError("an action of an incident must not wait")

@@ -1,0 +1,79 @@
+"""Play an incident: run its steps, and compare the exporter with their expectations every simulated second."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from nomad_sim.incidents.requirements import fit_options
+from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
+from nomad_sim.options import Options
+from nomad_sim.run import INCIDENT_DELAY
+from tests.simulation.incidents.demo import SimulatedDemo
+from tests.simulation.incidents.safety import Safety
+from tests.simulation.limits import OBSERVATION_INTERVAL
+from tests.support.incident_checks import Names, observe, unmet_parts
+
+
+def play_incident(incident: Incident, folder: Path, seed: int = 1) -> None:
+    """Play an incident as ``demo --incident`` does. Raise AssertionError if the exporter shows something else.
+
+    The same ``seed`` always has the same outcome. The exporter's files are written to ``folder``.
+    """
+    options = fit_options(Options(clients=incident.requirements.clients, seed=seed), incident, chosen=())
+    demo = SimulatedDemo(options, folder)
+    try:
+        demo.pass_time(INCIDENT_DELAY)
+        _Play(incident, demo).run()
+    finally:
+        demo.stop()
+
+
+class _Play:
+    """One run of an incident, on a demo whose exporter already knows the healthy cluster."""
+
+    def __init__(self, incident: Incident, demo: SimulatedDemo) -> None:
+        self._incident = incident
+        self._demo = demo
+        self._safety = Safety(demo, has_second_cluster="NomadTwoLeaders" in incident.alerts, is_strict=incident.strict)
+        self._before = observe(demo.get)
+
+    def run(self) -> None:
+        for (agent, question), verdict in self._before.verdicts.items():
+            assert verdict.is_yes, f"{question} of {agent} is {verdict} before the incident"
+        self._safety.check(self._before)
+        for number, step in enumerate(self._incident.steps, 1):
+            roles = self._demo.run_step(self._incident, number)
+            began = self._demo.now
+            try:
+                self._watch(step, roles)
+            except AssertionError as error:
+                error.add_note(f"This was {self._demo.now - began:g} seconds after step {number} began.")
+                raise
+
+    def _watch(self, step: Step, roles: Mapping[Role, Names]) -> None:
+        """Observe the exporter until the step is over, and until the deadlines of all its expectations have passed.
+
+        A transient expectation must be met at least once by its deadline. Any other expectation must be met at its
+        deadline, and at every observation after that.
+        """
+        duration = max(step.duration, *map(self._deadline, step.expectations))
+        awaited = list(step.expectations)
+        elapsed = 0.0
+        while elapsed < duration:
+            self._demo.pass_time(OBSERVATION_INTERVAL)
+            elapsed += OBSERVATION_INTERVAL
+            seen = observe(self._demo.get)
+            self._safety.check(seen)
+            for expectation in list(awaited):
+                unmet = unmet_parts(expectation, roles, self._before.page, seen)
+                if elapsed >= self._deadline(expectation):
+                    assert not unmet, "\n".join(unmet)
+                if expectation.transient and not unmet:
+                    awaited.remove(expectation)
+        # By now the exporter has had the time to notice every fault, even one that its metrics do not show.
+        self._safety.try_stops(seen)
+
+    def _deadline(self, expectation: Expectation) -> float:
+        """Return the seconds from the faults of a step until an expectation must be met."""
+        return expectation.after + expectation.within_polls * self._demo.options.interval
