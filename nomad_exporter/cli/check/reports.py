@@ -14,7 +14,7 @@ from msgspec import structs
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
-from nomad_exporter.cli.check.collect import NOT_POLLED, is_cut_short
+from nomad_exporter.cli.check.polls import NOT_POLLED, is_cut_short
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role

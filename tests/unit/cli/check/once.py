@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.cli.check.budget import UNLIMITED, Budget
+from nomad_exporter.cli.check.collect import Collector
 from nomad_exporter.cli.check.reports import check
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.verdicts.report import Report
 from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import HEALTHY, agent, health
@@ -24,6 +32,19 @@ UNTRUSTED = Failure(FailureReason.TLS, "cannot verify agent certificate")
 
 ALL = raft(1, 2, 3)
 HEALTHY_SERVER = health({Role.SERVER: HEALTHY})
+
+
+def collect(
+    wires: Mapping[Agent, Wire],
+    sources: Collection[Source[Any]],
+    clock: Clock,
+    seconds: float,
+    budget: Budget = UNLIMITED,
+) -> list[Snapshot]:
+    """Return the snapshots after the first round of polls."""
+    collector = Collector(wires.__getitem__, clock, budget)
+    collector.poll(wires, sources, seconds)
+    return collector.snapshots()
 
 
 def server(number: int, health: object = HEALTHY_SERVER, agent_self: object = None, members: object = None) -> Snapshot:

@@ -1,269 +1,260 @@
-"""The polling of a check: which sources are polled, and that one slow agent does not delay the others."""
+"""The later polls of a check: only for a server that seems behind its leader, a second after the leader's answer."""
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.base import clock
-from nomad_exporter.cli.check import collect as collect_module
-from nomad_exporter.cli.check.collect import collect, identify
-from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
-from nomad_exporter.nomad.sources.health import STALE_PATH
-from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
-from tests.support.schedules import recorded_log
-from tests.support.waiting import PATIENCE
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.cli.check.budget import Budget
+from nomad_exporter.cli.check.collect import Collector
+from nomad_exporter.cli.check.reports import check
+from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.models import AgentSelf, Role
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.report import CheckState, Report
+from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
+from tests.support.fleets import gossip, self_answer
+from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT
 
-pytestmark = pytest.mark.slow  # Real threads and timeouts.
-
-FOLLOWER, LEADER, CLIENT = "2.0.5/healthy/s1-follower", "2.0.5/healthy/s2-leader", "2.0.5/healthy/c1-client"
-LEADERLESS = "2.0.5/no-leader/s3-follower"
-
-OTHER_PATHS = (SELF.path, MEMBERS.path, AUTOPILOT.path)
-HEALTH_PATHS = {STALE_PATH, HEALTH.path}
-
-SHORT_TIMEOUT = 0.5
-"""Seconds that are enough for a fake wire."""
+LEADER_HOST = "10.0.0.1"
 
 
-def replies(name: str) -> dict[str, Reply | Failure]:
-    """Return the recorded reply of an agent on each path; recordings do not include autopilot."""
-    recordings: dict[str, Reply | Failure] = {source.path: REFUSED for source in SOURCES}
-    for path in (SELF.path, MEMBERS.path, HEALTH.path, STALE_PATH):
-        recordings[path] = REFUSED if (path, name) == (MEMBERS.path, CLIENT) else recorded(name, path)
-    return recordings
+class Server(FakeWire):
+    """A server that reports ``indexes`` as its newest entry, one for each poll, the last one from then on."""
+
+    def __init__(self, name: str, *indexes: int, host: str = "") -> None:
+        super().__init__({})
+        self.agent = replace(AGENT, name=name, address=Address("http", host or f"{name}.example.org", 4646))
+        self._is_leader, self._indexes = name == "leader", list(indexes)
+
+    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply:
+        index = self._indexes.pop(0) if len(self._indexes) > 1 else self._indexes[0]
+        self.requests.append((path, seconds))
+        raft = {name: str(index) for name in ("last_log_index", "commit_index", "applied_index")}
+        raft["latest_configuration"] = f"[{{Suffrage:Voter ID:id-1 Address:{LEADER_HOST}:4647}}]"
+        nomad = {"leader": str(self._is_leader).lower(), "leader_addr": f"{LEADER_HOST}:4647"}
+        return Reply(200, self_body({"nomad": nomad, "raft": raft}))
 
 
-class BlockedWire(FakeWire):
-    """A wire on which requests of some paths block until the end of the test."""
-
-    def __init__(self, replies: Mapping[str, Reply | Failure], blocked: set[str], end: threading.Event) -> None:
-        super().__init__(replies)
-        self._blocked, self._end = blocked, end
-
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
-        if path in self._blocked:
-            self._end.wait(PATIENCE)
-        return super().get(path, seconds, body_limit)
+def checked(*servers: Server, seconds: float = 4.0) -> tuple[Sequence[Snapshot], float]:
+    """Return the snapshots after all polls of a check, and how long it slept."""
+    clock = FakeClock()
+    began = clock()
+    wires = {server.agent: server for server in servers}
+    collector = Collector(wires.__getitem__, clock)
+    collector.poll(wires, [SELF], 4.0)
+    collector.poll_servers_behind(began + seconds, clock.advance)
+    return collector.snapshots(), clock().since(began)
 
 
-class BrokenWire(FakeWire):
-    """A wire that raises an exception, which a wire must not do."""
+def lagging(fleet: Sequence[Snapshot]) -> dict[str, int]:
+    return {snapshot.agent.name: snapshot.replication.lagging_answers for snapshot in fleet}
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
-        raise RuntimeError("hidden")
+
+def test_servers_that_keep_up_are_polled_once() -> None:
+    servers = Server("leader", 8), Server("s2", 8), Server("s3", 9)
+    fleet, slept = checked(*servers)
+
+    assert (lagging(fleet), slept) == ({"leader": 0, "s2": 0, "s3": 0}, 0)
+    assert [len(server.requests) for server in servers] == [1, 1, 1]
+
+
+def test_server_that_stores_nothing_still_lacks_entries_after_a_second() -> None:
+    fleet, slept = checked(Server("leader", 8, 9), Server("s2", 2), Server("s3", 8))
+
+    assert (lagging(fleet), slept) == ({"leader": 0, "s2": 1, "s3": 0}, 1)
+
+
+def test_follower_of_a_busy_leader_has_the_entries_after_a_second() -> None:
+    fleet, _ = checked(Server("leader", 5000, 10000), Server("s2", 4990, 9990))
+
+    assert lagging(fleet) == {"leader": 0, "s2": 0}
+    assert [snapshot.replication.is_compared for snapshot in fleet] == [False, True]
+
+
+def test_nothing_is_polled_again_without_time_for_it() -> None:
+    late = Server("s2", 2)
+    _, slept = checked(Server("leader", 8), late, seconds=0.9)
+
+    assert (len(late.requests), slept) == (1, 0)
+
+
+# Verdicts about three servers whose answers change during the check.
+
+
+def answer(number: int, committed: int, pending: int = 0, leader: int | None = 1) -> AgentSelf:
+    """Return the answer of a server that has committed this index, and has stored ``pending`` entries more."""
+    usual = self_answer(number, ALL, leader)
+    indexes = {"raft.commit_index": committed, "raft.applied_index": committed}
+    return replace(usual, numbers={**usual.numbers, **indexes, "raft.last_log_index": committed + pending})
+
+
+class Cluster:
+    """Servers with good health. Each gives its answers to ``self`` one after the other, and repeats the last answer."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.clock = FakeClock()
+        self.polls: Counter[str] = Counter()
+        """The number of polls of ``self``, by the name of the server."""
+        self.delays: dict[str, float] = {}
+        """The seconds that the first poll of ``self`` takes, by the name of the server."""
+        self._answers: dict[str, Sequence[AgentSelf | Failure]] = {}
+        self._names: dict[FakeWire, str] = {}
+        monkeypatch.setattr("nomad_exporter.cli.check.polls.poll", self._poll)
+
+    def _poll(self, source: Source[Any], wire: FakeWire, clock: Clock, timeout: float) -> Reading[Any]:
+        began = clock()
+        if source is not SELF:
+            return Reading(source, HEALTHY_SERVER if source is HEALTH else gossip(1, 2, 3), began, 0.0)
+        name = self._names[wire]
+        answers = self._answers[name]
+        outcome = answers[min(self.polls[name], len(answers) - 1)]
+        self.polls[name] += 1
+        seconds = self.delays.pop(name, 0.0)
+        self.clock.advance(seconds)
+        return Reading(source, outcome, began, seconds)
+
+    def check(self, question: str, name: str, **answers: Sequence[AgentSelf | Failure]) -> Report:
+        """Return the report about the server ``name``, after as many polls as the check wants."""
+        self._answers = answers
+        wires = {agent(server): FakeWire({}) for server in answers}
+        self._names = {wire: server.name for server, wire in wires.items()}
+        # With one thread, the servers are polled in their order.
+        collector = Collector(wires.__getitem__, self.clock, Budget(max_threads=1))
+        deadline = self.clock() + 60.0
+        collector.poll(wires, [HEALTH, SELF, MEMBERS], 60.0)
+        collector.poll_servers_behind(deadline, self.clock.advance)
+        (report,) = check(question, collector.snapshots(), [name], self.clock(), ONCE).reports
+        return report
 
 
 @pytest.fixture
-def end_of_test() -> Iterator[threading.Event]:
-    event = threading.Event()
-    yield event
-    event.set()
+def cluster(monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    return Cluster(monkeypatch)
 
 
-def collect_one(wire: FakeWire, *sources: Source[Any], seconds: float = PATIENCE) -> Snapshot:
-    (snapshot,) = collect({AGENT: wire}, sources, clock.now, seconds)
-    return snapshot
-
-
-def agents(*names: str) -> list[Agent]:
-    return [replace(AGENT, name=name) for name in names]
-
-
-@pytest.mark.parametrize(
-    ("name", "sources", "other_paths"),
-    [
-        pytest.param(FOLLOWER, [HEALTH], set(), id="health-only"),
-        pytest.param(FOLLOWER, [HEALTH, SELF], {SELF.path}, id="members-not-required"),
-        pytest.param(FOLLOWER, SOURCES, set(OTHER_PATHS), id="server"),
-        pytest.param(
-            FOLLOWER,
-            [HEALTH, SELF, MEMBERS],
-            {SELF.path, MEMBERS.path},
-            id="autopilot-not-required",
-        ),
-        pytest.param(LEADERLESS, SOURCES, {SELF.path, MEMBERS.path}, id="server-without-leader"),
-        pytest.param(CLIENT, SOURCES, {SELF.path}, id="client"),
-    ],
-)
-def test_sources_are_polled_if_required_and_supported(
-    name: str, sources: list[Source[Any]], other_paths: set[str]
+@pytest.mark.parametrize(("stored", "state"), [(9, CheckState.OK), (8, CheckState.CRITICAL)])
+def test_follower_must_store_the_entry_that_its_leader_commits_during_the_check(
+    cluster: Cluster, stored: int, state: CheckState
 ) -> None:
-    wire = FakeWire(replies(name))
-
-    collect_one(wire, *sources)
-
-    assert {path for path in wire.paths if path in OTHER_PATHS} == other_paths
-    assert HEALTH_PATHS & set(wire.paths)
-    assert len(wire.paths) == len(set(wire.paths))
-
-
-DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
-
-
-def test_members_are_polled_if_only_health_proves_a_server() -> None:
-    snapshot = collect_one(FakeWire({**replies(FOLLOWER), SELF.path: DENIED}), *SOURCES)
-
-    assert (snapshot[SELF].failure, snapshot[HEALTH].failure) == (DENIED, None)
-    assert snapshot[MEMBERS].answer
-
-
-def test_members_are_polled_if_only_self_proves_a_server() -> None:
-    snapshot = collect_one(FakeWire({**replies(FOLLOWER), STALE_PATH: DENIED}), *SOURCES)
-
-    assert snapshot[HEALTH].failure == DENIED
-    assert snapshot[MEMBERS].answer
-
-
-def test_members_are_not_polled_if_the_role_is_unknown() -> None:
-    wire = FakeWire({**replies(FOLLOWER), SELF.path: DENIED, STALE_PATH: DENIED})
-
-    collect_one(wire, *SOURCES)
-
-    assert MEMBERS.path not in wire.paths
-
-
-def test_answers_are_in_snapshot() -> None:
-    sources: tuple[Source[Any], ...] = (HEALTH, SELF, MEMBERS)
-    snapshot = collect_one(FakeWire(replies(LEADER)), *sources)
-
-    assert [snapshot[source].failure for source in sources] == [None, None, None]
-    agent_self = snapshot[SELF].answer
-    assert agent_self
-    assert agent_self.is_leader
-    assert [snapshot[source].polls for source in sources] == [1, 1, 1]
-
-
-NO_HEALTH = dict.fromkeys((STALE_PATH, HEALTH.path), Reply(404, b"404 page not found\n"))
-
-
-@pytest.mark.parametrize(
-    ("changed", "paths"),
-    [
-        pytest.param({}, [STALE_PATH, HEALTH.path], id="healthy"),
-        pytest.param(NO_HEALTH, [STALE_PATH, SELF.path], id="no health endpoint"),
-        pytest.param({STALE_PATH: REFUSED}, [STALE_PATH], id="dead"),
-    ],
-)
-def test_only_agent_without_health_endpoint_is_asked_who_it_is(
-    changed: Mapping[str, Reply | Failure], paths: list[str]
-) -> None:
-    wire = FakeWire({**replies(FOLLOWER), **changed})
-    (identified,) = identify([collect_one(wire, HEALTH)], lambda _: wire, clock.now, clock.now() + PATIENCE)
-
-    assert wire.paths == paths
-    assert (identified[SELF].answer is not None) is (SELF.path in paths)
-
-
-def test_blocked_agent_times_out_without_delaying_others(end_of_test: threading.Event) -> None:
-    blocked, healthy = agents("blocked", "healthy")
-    wires = {
-        blocked: BlockedWire(replies(FOLLOWER), {*HEALTH_PATHS, SELF.path}, end_of_test),
-        healthy: FakeWire(replies(FOLLOWER)),
-    }
-
-    first, second = collect(wires, [HEALTH, SELF], clock.now, SHORT_TIMEOUT)
-
-    assert (
-        first[HEALTH].failure
-        == first[SELF].failure
-        == Failure(FailureReason.TIMEOUT, "no complete response within 500ms")
+    report = cluster.check(
+        "quorum",
+        "s2",
+        s1=[answer(1, 8, pending=1), answer(1, 9)],
+        s2=[answer(2, 9)],
+        s3=[answer(3, 8), answer(3, stored)],
     )
-    assert (first.consecutive_failures, first.is_polled) == (1, True)
-    assert (second[HEALTH].failure, second[SELF].failure) == (None, None)
+
+    assert report.state is state
+    assert cluster.polls == {"s1": 2, "s2": 1, "s3": 2}
 
 
-def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Event) -> None:
-    snapshot = collect_one(BlockedWire(replies(FOLLOWER), HEALTH_PATHS, end_of_test), *SOURCES, seconds=SHORT_TIMEOUT)
+def test_check_of_a_busy_cluster_ends_after_three_rounds(cluster: Cluster) -> None:
+    began = cluster.clock()
 
-    assert snapshot[HEALTH].failure
-    assert snapshot[SELF].answer
-    assert snapshot[MEMBERS].answer
+    report = cluster.check(
+        "quorum",
+        "s2",
+        s1=[answer(1, index, pending=5) for index in (100, 200, 300)],
+        s2=[answer(2, index) for index in (90, 190, 290)],
+        s3=[answer(3, index) for index in (90, 190, 290)],
+    )
 
-
-def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
-    snapshot = collect_one(BlockedWire(replies(FOLLOWER), {MEMBERS.path}, end_of_test), *SOURCES, seconds=SHORT_TIMEOUT)
-
-    assert snapshot[SELF].answer
-    assert snapshot[MEMBERS].last is None
-
-
-def test_agent_is_always_polled(end_of_test: threading.Event) -> None:
-    # So a check never reports a verdict for lack of evidence, such as starting.
-    snapshot = collect_one(BlockedWire({}, {STALE_PATH}, end_of_test), HEALTH, seconds=SHORT_TIMEOUT)
-
-    assert snapshot.last_poll_ended is not None
-    assert snapshot.consecutive_failures == 1
+    assert report.state is CheckState.OK
+    assert cluster.polls == {"s1": 2, "s2": 3, "s3": 3}
+    assert cluster.clock().since(began) == 2.0
 
 
-def test_later_poll_has_remaining_time() -> None:
-    moving_clock = FakeClock()
-    wire = FakeWire(replies(FOLLOWER), moving_clock, takes=1.0)
+def test_failed_second_poll_of_the_leader_does_not_excuse_a_follower(cluster: Cluster) -> None:
+    report = cluster.check("ready", "s3", s1=[answer(1, 8, pending=1), TIMED_OUT], s2=[answer(2, 8)], s3=[answer(3, 2)])
 
-    collect({AGENT: wire}, SOURCES, moving_clock, PATIENCE)
-
-    assert dict(wire.requests)[MEMBERS.path] <= PATIENCE - 1.0
+    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.RAFT_APPLY_LAG)
 
 
-def test_exception_becomes_failure_and_is_logged_once() -> None:
-    with recorded_log("nomad_exporter.cli.check.collect") as records:
-        snapshot = collect_one(BrokenWire({}), HEALTH, SELF)
-
-    assert [vars(record)["fields"]["error"] for record in records] == ["RuntimeError"]
-    assert snapshot[HEALTH].failure == snapshot[SELF].failure
-    assert snapshot[HEALTH].failure == Failure(FailureReason.INTERNAL, "internal error: RuntimeError")
-
-
-def test_all_agents_are_polled_with_fewer_threads(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(collect_module, "MAX_THREADS", 2)
-    wires = {agent: FakeWire(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
-
-    snapshots = collect(wires, [HEALTH, SELF], clock.now, PATIENCE)
-
-    assert [snapshot.agent for snapshot in snapshots] == list(wires)
-    assert all(snapshot[HEALTH].answer and snapshot[SELF].answer for snapshot in snapshots)
-
-
-def reason_of(snapshot: Snapshot) -> FailureReason:
-    """Return the reason why the poll of health failed."""
-    failure = snapshot[HEALTH].failure
-    assert failure
-    return failure.reason
-
-
-def test_agent_whose_poll_never_began_is_not_blamed(
-    monkeypatch: pytest.MonkeyPatch, end_of_test: threading.Event
+@pytest.mark.parametrize(
+    ("leader", "follower"),
+    [
+        pytest.param([answer(1, 8, pending=1), TIMED_OUT, answer(1, 9)], [answer(3, 9)], id="leader"),
+        pytest.param([answer(1, 8)], [answer(3, 2), TIMED_OUT, answer(3, 8)], id="follower"),
+    ],
+)
+def test_failed_second_poll_is_not_repeated(
+    cluster: Cluster, leader: list[AgentSelf | Failure], follower: list[AgentSelf | Failure]
 ) -> None:
-    monkeypatch.setattr(collect_module, "MAX_THREADS", 1)
-    blocked, waiting = agents("blocked", "waiting")
-    wires = {blocked: BlockedWire({}, {STALE_PATH}, end_of_test), waiting: FakeWire(replies(FOLLOWER))}
+    report = cluster.check("quorum", "s2", s1=leader, s2=[answer(2, 9)], s3=follower)
 
-    first, second = collect(wires, [HEALTH], clock.now, SHORT_TIMEOUT)
-
-    assert (first.consecutive_failures, second.consecutive_failures) == (1, 0)
-    assert reason_of(second) is FailureReason.INTERNAL
+    assert report.state is not CheckState.OK
+    assert max(cluster.polls.values()) == 2
 
 
-def test_polls_share_the_time_if_threads_are_fewer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(collect_module, "MAX_THREADS", 2)
-    wires = {agent: FakeWire(replies(FOLLOWER)) for agent in agents("a", "b", "c", "d", "e")}
+def test_first_answer_proves_a_lag_if_the_leader_answered_a_second_earlier(cluster: Cluster) -> None:
+    cluster.delays["s2"] = 1.5
 
-    collect(wires, [HEALTH], clock.now, PATIENCE)
+    report = cluster.check("quorum", "s2", s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2), answer(3, 8)])
 
-    assert all(seconds <= PATIENCE / 3 for wire in wires.values() for _, seconds in wire.requests)
+    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.WOULD_LOSE_QUORUM)
+    assert cluster.polls["s3"] == 1
 
 
-def test_refused_threads_leave_agents_unpolled(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(_: threading.Thread) -> None:
-        raise RuntimeError("can't start new thread")
+@pytest.mark.parametrize(("stored", "state"), [(8, CheckState.OK), (2, CheckState.CRITICAL)])
+def test_healthy_voter_that_named_no_leader_is_compared_again(cluster: Cluster, stored: int, state: CheckState) -> None:
+    report = cluster.check(
+        "quorum", "s2", s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2, leader=None), answer(3, stored)]
+    )
 
-    monkeypatch.setattr(threading.Thread, "start", refuse)
+    assert report.state is state
+    assert cluster.polls["s3"] == 2
 
-    assert reason_of(collect_one(FakeWire(replies(FOLLOWER)), HEALTH)) is FailureReason.INTERNAL
+
+def test_no_server_may_be_stopped_if_the_leader_answered_before_its_election(cluster: Cluster) -> None:
+    report = cluster.check(
+        "quorum", "s2", s1=[answer(1, 8, leader=None), answer(1, 9)], s2=[answer(2, 8)], s3=[answer(3, 8)]
+    )
+
+    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.CONFLICTING_VIEWS)
+
+
+@pytest.mark.parametrize("new_leader", [2, None])
+@pytest.mark.parametrize("name", ["s1", "s2"])
+def test_no_server_may_be_stopped_if_a_lagging_follower_names_another_leader(
+    cluster: Cluster, name: str, new_leader: int | None
+) -> None:
+    report = cluster.check(
+        "quorum", name, s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2), answer(3, 2, leader=new_leader)]
+    )
+
+    assert report.state is CheckState.CRITICAL
+
+
+# The leader of a server that is checked alone.
+
+
+def leaders_polled(*others: Agent) -> set[str]:
+    """Return the names of the agents that are polled beside a follower."""
+    clock = FakeClock()
+    follower = Server("s2", 2).agent
+    collector = Collector(lambda agent: Server(agent.name, 8), clock)
+    collector.poll([follower], [SELF], 4.0)
+    collector.poll_missing_leaders([follower, *others], clock() + 4.0)
+    return {snapshot.agent.name for snapshot in collector.snapshots()} - {"s2"}
+
+
+def test_leader_is_polled_at_the_host_that_the_server_names() -> None:
+    others = Server("s1", 8, host=LEADER_HOST).agent, Server("s3", 8, host="10.0.0.3").agent
+
+    assert leaders_polled(*others) == {"s1"}
+
+
+def test_leader_without_a_known_host_is_one_of_the_servers_of_the_cluster() -> None:
+    s1, s3, c1 = (Server(name, 8).agent for name in ("s1", "s3", "c1"))
+    client, stranger = replace(c1, roles=frozenset({Role.CLIENT})), replace(s3, name="x1", cluster="other")
+
+    assert leaders_polled(s1, s3, client, stranger) == {"s1", "s3"}

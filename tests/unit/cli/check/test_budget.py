@@ -10,17 +10,19 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.budget import Budget, plan_budget
-from nomad_exporter.cli.check.collect import CUT_SHORT, collect, identify, poll_again, poll_agents
+from nomad_exporter.cli.check.collect import Collector, poll_agents
+from nomad_exporter.cli.check.polls import CUT_SHORT
 from nomad_exporter.cli.check.reports import check
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT
-from tests.unit.cli.check.once import ONCE, TIMED_OUT, failed, report_of, server
-from tests.unit.cli.check.test_collect import CLIENT, FOLLOWER, NO_HEALTH, replies
-from tests.unit.cli.check.test_collect_replication import Server, polled
+from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_of, server
+from tests.unit.cli.check.test_collect import Server
+from tests.unit.cli.check.test_polls import CLIENT, FOLLOWER, NO_HEALTH, replies
 
 ORDINARY = Budget(fair_seconds=2.0, max_threads=1, cpu_clock=lambda: 0.0)
 """The budget of a check of four seconds. One thread makes the order of the polls certain."""
@@ -104,20 +106,27 @@ def test_refused_connection_counts_however_short_the_poll() -> None:
 def test_late_question_who_an_agent_is_does_not_blame_it() -> None:
     clock = FakeClock()
     wire = HangingWire(NO_HEALTH, {SELF.path}, clock)
-    fleet = collect({AGENT: wire}, [HEALTH], clock, 4.0, ORDINARY)
+    collector = Collector(lambda _: wire, clock, ORDINARY)
+    collector.poll([AGENT], [HEALTH], 4.0)
 
-    (snapshot,) = identify(fleet, lambda _: wire, clock, clock() + 0.5, ORDINARY)
+    collector.identify_agents_without_health(clock() + 0.5)
 
+    (snapshot,) = collector.snapshots()
     assert snapshot[SELF].failure == CUT_SHORT
 
 
 def test_late_second_poll_does_not_blame_the_server() -> None:
     clock = FakeClock()
-    fleet = polled(clock, Server("leader", 8), Server("s2", 2))
-    wire = HangingWire({}, ALL_PATHS, clock)
+    leader = Server("leader", 8)
+    follower = Server("s2", 2)
+    wires: dict[Agent, FakeWire] = {leader.agent: leader, follower.agent: follower}
+    collector = Collector(wires.__getitem__, clock, ORDINARY)
+    collector.poll(wires, [SELF], 4.0)
+    wires[follower.agent] = HangingWire({}, ALL_PATHS, clock)
 
-    _, behind = poll_again(fleet, lambda _: wire, clock, clock.advance, clock() + 1.5, ORDINARY)
+    collector.poll_servers_behind(clock() + 1.5, clock.advance)
 
+    _, behind = collector.snapshots()
     assert behind[SELF].failure == CUT_SHORT
 
 
