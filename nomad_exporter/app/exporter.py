@@ -41,7 +41,7 @@ from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens

@@ -14,7 +14,7 @@ from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import AgentEntries
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Agent, Tls
-from nomad_exporter.nomad.client import tls
+from nomad_exporter.nomad.client import tls, token_form
 from nomad_exporter.nomad.client.token_form import token_warning
 
 
@@ -54,7 +54,7 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[AgentEntries] |
 def _checks_of(agent: Agent) -> Iterator[_Check]:
     """Yield a check for each credential file that the polls of ``agent`` use."""
     if agent.credentials.token_file:
-        yield _Check("token_file", tls.read_token, (agent.credentials.token_file,))
+        yield _Check("token_file", token_form.read_token, (agent.credentials.token_file,))
     if agent.address.scheme != "https":
         return
     files = agent.tls

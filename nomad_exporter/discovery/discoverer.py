@@ -16,7 +16,7 @@ from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.sockets import Network, Waiting
+from nomad_exporter.nomad.client.network import Network, Waiting
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 

@@ -14,7 +14,7 @@ from msgspec.json import Decoder
 from nomad_exporter.base import clock
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.decoding import ERRORS, LenientDecoder
 from nomad_exporter.nomad.failures import Failure

@@ -18,7 +18,7 @@ from nomad_exporter.config import yaml
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.load import load_config
 from nomad_exporter.config.raw import RawSettings
-from nomad_exporter.nomad.client import tls
+from nomad_exporter.nomad.client import tls, token_form
 from tests.support.settings import DEFAULTS
 from tests.support.work import work
 
@@ -116,7 +116,7 @@ def test_check_of_agents_that_waits_grows_with_their_number(write: WriteFleet) -
 def test_equal_credentials_are_read_once(
     write: WriteFleet, credentials: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    tokens, contexts = count_calls(monkeypatch, tls, "read_token"), count_calls(monkeypatch, tls, "context")
+    tokens, contexts = count_calls(monkeypatch, token_form, "read_token"), count_calls(monkeypatch, tls, "context")
     own_names = "".join(
         f"- {json.dumps({'address': f'https://n{index}:4646', 'server_name': f'n{index}', **credentials})}\n"
         for index in range(5)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 import pytest
 
 from nomad_exporter.nomad.agent import Address, Agent, Tls
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from tests.support.agents import Script, scripted

@@ -11,7 +11,7 @@ import threading
 from random import Random
 
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import MIB, SELF

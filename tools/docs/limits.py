@@ -13,7 +13,7 @@ from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
 from nomad_exporter.nomad import stats
-from nomad_exporter.nomad.client import credentials, exchange, sockets
+from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.schedule import timetable
@@ -140,13 +140,13 @@ LIMITS = (
     ),
     Limit(
         "mean age of a connection to an agent",
-        durations.text(sockets.MIN_AGE),
+        durations.text(ages.MIN_AGE),
         "it is replaced; later if the handshakes of all agents would take more than "
-        f"{sockets.MAX_SHARE:.0%} of a core".replace("%", " %"),
+        f"{ages.MAX_SHARE:.0%} of a core".replace("%", " %"),
     ),
     Limit(
         "host names that are looked up at the same time",
-        str(sockets.MAX_LOOKUPS),
+        str(resolver.MAX_LOOKUPS),
         "the poll fails: `dns`",
     ),
     Limit(

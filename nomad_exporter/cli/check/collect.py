@@ -22,7 +22,7 @@ from nomad_exporter.cli.check.leaders import find_leader_candidates
 from nomad_exporter.cli.check.polls import Readings, poll_once
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 

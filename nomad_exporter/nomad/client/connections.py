@@ -1,4 +1,4 @@
-"""The connections to one agent, if necessary through a proxy: an adapter of requests."""
+"""The connections to one agent, as an adapter of the library requests."""
 
 from __future__ import annotations
 
@@ -8,193 +8,211 @@ import ssl
 import time
 import weakref
 from contextlib import suppress
-from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from requests import PreparedRequest
 from requests.adapters import HTTPAdapter
 
-from nomad_exporter.base.credential_files import EXHAUSTED
-from nomad_exporter.nomad.agent import Address, Agent, Proxy
-from nomad_exporter.nomad.client.errors import InvalidResponse
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.exchange import Dropped, Limits, RawResponse, exchange, format_request
-from nomad_exporter.nomad.client.sockets import Network, connect, remaining, resolve
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.proxy import connect_to_proxy, open_tunnel
+from nomad_exporter.nomad.client.resolver import resolve
+from nomad_exporter.nomad.client.sockets import connect, remaining
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
-from nomad_exporter.nomad.statuses import GATEWAY_STATUSES
 
 LOOKUP_SECONDS = 0.5
-"""How long the lookup of a name may delay a poll that has a connection."""
+"""How long a name lookup may delay a poll that could go on with its expired connection instead."""
+
+
+class _Connection(NamedTuple):
+    """An open socket, and the monotonic time at which it is replaced."""
+
+    sock: socket.socket
+    expires_at: float
 
 
 class Connections(HTTPAdapter):
-    """The connections to one agent: one for each concurrent request, of which one is kept, for a limited time.
+    """The connections to one agent. Each concurrent request has its own connection.
 
-    ``trust`` is None without TLS. ``certificates`` are the expiry times of those of the newest connection.
-    ``closures`` is how often the agent closed an idle connection, as it does when its process ends.
-    Without ``can_keep``, each connection is closed after its request.
+    Between requests, one connection stays open until it expires. Without ``can_keep``, no connection stays open.
+
+    ``trust`` is None without TLS. ``certificates`` has the expiry times of the newest connection's certificates.
+    ``closures`` is how often the agent has closed an idle connection, as it does when its process ends.
     """
 
     def __init__(self, agent: Agent, trust: Trust | None, network: Network, *, can_keep: bool = True) -> None:
         super().__init__()
-        self._can_keep = can_keep
-        self.trust, self.certificates = trust, Certificates()
+        self.trust = trust
+        self.certificates = Certificates()
         self.closures = 0
-        self._agent, self._network = agent, network
-        self._idle: list[_Kept] = []
-        network.ages.add(self)
         self.open_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-        self._is_closed = self._is_aborted = False
+        self._agent = agent
+        self._network = network
+        self._can_keep = can_keep
+        self._idle: list[_Connection] = []
+        self._is_closed = False
+        self._is_aborted = False
+        network.ages.add(self)
 
     def init_poolmanager(self, *_: Any, **__: Any) -> None:
-        """Do nothing: these connections are in place of the pools of urllib3."""
+        """Do nothing, because this class replaces the connection pools of urllib3."""
 
     def send(self, request: PreparedRequest, *_: Any, timeout: Any = None, **__: Any) -> Any:
-        """Send a request within the ``Limits`` that are its timeout, and return the complete response.
+        """Send a request and return its ``RawResponse``. ``timeout`` must be the ``Limits`` of the exchange.
 
-        If the agent has closed a connection that is used again, the request is sent once more.
+        If the agent drops an idle connection just as it is reused, the request is sent again on a new connection.
         """
-        # Without TLS, a proxy reads the request, and needs the whole URL.
-        is_for_proxy = self._agent.proxy is not None and self._agent.address.scheme == "http"
-        target = str(request.url) if is_for_proxy else "/" + str(request.url).split("/", 3)[3]
-        message = format_request(str(request.method), target, request.headers)
-        if kept := self._take_idle():
+        limits: Limits = timeout
+        message = format_request(str(request.method), self._request_target(str(request.url)), request.headers)
+        idle = self._take_idle()
+        if idle:
             try:
-                return self._exchange(kept, message, timeout)
+                return self._exchange(idle, message, limits)
             except Dropped:
                 if self._is_aborted:
                     raise
                 self.closures += 1
-        # Outside of the except block, so that a second failure does not have the first as its context.
-        began = time.thread_time()
-        sock = self._open(self.trust.context if self.trust else None, timeout.deadline)
-        self._network.ages.record(time.thread_time() - began)
-        return self._exchange(self._age(sock), message, timeout)
+        # Connect outside the except block, so that a second failure does not have the first failure as its context.
+        context = self.trust.context if self.trust else None
+        cpu_before = time.thread_time()
+        sock = self._open(context, limits.deadline)
+        self._network.ages.record(time.thread_time() - cpu_before)
+        return self._exchange(self._with_expiry(sock), message, limits)
 
-    def _age(self, sock: socket.socket) -> _Kept:
-        """Return the connection with the end of its age, after which the address and the certificate are read again."""
-        return _Kept(sock, time.monotonic() + self._network.ages.find(self._agent.name))
+    def close(self) -> None:
+        """Close the idle connections now, and each connection in use after its request."""
+        self._is_closed = True
+        while idle := self._pop_idle():
+            idle.sock.close()
 
-    def _exchange(self, kept: _Kept, message: bytes, limits: Limits) -> RawResponse:
+    def abort(self) -> None:
+        """Shut down every open connection, so that a thread that reads from it returns at once.
+
+        A connection that is opened later is shut down, too.
+        """
+        self._is_aborted = True
+        for sock in list(self.open_sockets):
+            with suppress(OSError):  # The socket is closed already.
+                socket.socket.shutdown(sock, socket.SHUT_RDWR)
+
+    def read_unverified_certificate(self, deadline: float) -> bool:
+        """Record in ``certificates`` when the agent's certificate expires, although it could not be verified.
+
+        Return False if the time ran out at ``deadline``. After any failure, the expiry time is None.
+        The connection is for the handshake only. It carries no client certificate, token or request.
+        """
+        self._record_certificate(None)
         try:
-            response = exchange(kept.sock, message, limits, self._network.waiting)
+            self._open(unverified_context(), deadline).close()
+        except TimeoutError:
+            return False
+        except Exception:  # noqa: BLE001, S110  # Anything can be wrong with a certificate that could not be verified.
+            pass
+        return True
+
+    def _request_target(self, url: str) -> str:
+        """Return what follows the method in the request line."""
+        if self._agent.proxy and self._agent.address.scheme == "http":
+            return url  # Without TLS, the proxy reads the request, and needs the whole URL.
+        _scheme, _, _host, path = url.split("/", 3)
+        return "/" + path
+
+    def _exchange(self, connection: _Connection, message: bytes, limits: Limits) -> RawResponse:
+        try:
+            response = exchange(connection.sock, message, limits, self._network.waiting)
         except BaseException:
-            kept.sock.close()
+            connection.sock.close()
             raise
         if response.is_reusable and self._can_keep:
-            self._keep(kept)
+            self._keep(connection)
         else:
-            kept.sock.close()
+            connection.sock.close()
         return response
 
-    # Idle connections.
+    def _with_expiry(self, sock: socket.socket) -> _Connection:
+        """Pair the socket with the time at which it is replaced."""
+        return _Connection(sock, time.monotonic() + self._network.ages.find(self._agent.name))
 
-    def _take_idle(self) -> _Kept | None:
-        """Return the connection that became idle last; None if there is none that can be used."""
-        while self._idle:
-            with suppress(IndexError):  # Another thread took the last one.
-                kept = self._idle.pop()
-                if _has_input(kept.sock):
-                    self.closures += 1
-                elif time.monotonic() < kept.until:
-                    return kept
-                elif not self._can_look_up():
-                    return self._age(kept.sock)
-                kept.sock.close()
+    def _take_idle(self) -> _Connection | None:
+        """Return an idle connection that can be used, or None. Close the idle connections that cannot be used."""
+        while idle := self._pop_idle():
+            if _has_input(idle.sock):
+                self.closures += 1
+            elif time.monotonic() < idle.expires_at:
+                return idle
+            elif not self._can_look_up():
+                # While DNS is down, an expired connection is better than none.
+                return self._with_expiry(idle.sock)
+            idle.sock.close()
         return None
+
+    def _pop_idle(self) -> _Connection | None:
+        # Do not check for an empty list first: another thread could take the connection after the check.
+        try:
+            return self._idle.pop()
+        except IndexError:
+            return None
 
     def _can_look_up(self) -> bool:
         """Return whether the name of the agent, or of its proxy, can be resolved, as a new connection requires."""
-        address = self._agent.proxy.address if self._agent.proxy else self._agent.address
+        first_hop = self._agent.proxy or self._agent
         try:
             with self._network.waiting():
-                resolve(address, self._network.resolver, time.monotonic() + LOOKUP_SECONDS)
+                resolve(first_hop.address, self._network.resolver, time.monotonic() + LOOKUP_SECONDS)
         except (OSError, UnicodeError):
             return False
         return True
 
-    def _keep(self, kept: _Kept) -> None:
-        """Keep a connection for the next request; close it if there is an idle one already, which is enough."""
+    def _keep(self, connection: _Connection) -> None:
+        """Keep a connection for the next request, or close it if another connection is idle already."""
         if self._idle:
-            kept.sock.close()
+            connection.sock.close()
         else:
-            self._idle.append(kept)
+            self._idle.append(connection)
         if self._is_closed:
             self.close()
 
-    def close(self) -> None:
-        """Close the idle connections, and every other one after its request."""
-        self._is_closed = True
-        while self._idle:
-            with suppress(IndexError):  # As above.
-                self._idle.pop().sock.close()
-
-    def abort(self) -> None:
-        """Shut down every open connection, so that a thread reading from one returns at once; also later ones."""
-        self._is_aborted = True
-        for sock in list(self.open_sockets):
-            with suppress(OSError):  # Closed already.
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)
-
-    # New connections.
-
     def _open(self, context: ssl.SSLContext | None, deadline: float) -> socket.socket:
-        """Return a new socket to the agent; with a ``context``, after the TLS handshake."""
+        """Return a new socket to the agent. With a ``context``, the TLS handshake is complete."""
         with self._network.waiting():
             sock = self._open_plain(deadline)
             try:
                 self._track(sock)
-                if context and self._agent.proxy:
+                if context is None:
+                    return sock
+                if self._agent.proxy:
                     open_tunnel(sock, self._agent.proxy, self._agent.address, deadline)
-                return self._secure(sock, context, deadline) if context else sock
+                return self._shake_hands(sock, context, deadline)
             except BaseException:
                 sock.close()
                 raise
 
     def _open_plain(self, deadline: float) -> socket.socket:
-        address, proxy = self._agent.address, self._agent.proxy
-        if proxy:
-            return connect_to_proxy(proxy, self._network, deadline)
-        return connect(address, self._network, deadline)
+        if self._agent.proxy:
+            return connect_to_proxy(self._agent.proxy, self._network, deadline)
+        return connect(self._agent.address, self._network, deadline)
 
-    def _secure(self, sock: socket.socket, context: ssl.SSLContext, deadline: float) -> ssl.SSLSocket:
-        name = self._agent.tls.server_name or self._agent.address.http_host
-        sock.settimeout(remaining(deadline))  # Python applies it to the whole handshake.
-        with sock.dup() as duplicate:  # TLS detaches the socket; a handshake can only be aborted through a duplicate.
+    def _shake_hands(self, sock: socket.socket, context: ssl.SSLContext, deadline: float) -> ssl.SSLSocket:
+        server_name = self._agent.tls.server_name or self._agent.address.http_host
+        sock.settimeout(remaining(deadline))  # Python applies this timeout to the whole handshake.
+        # wrap_socket detaches the socket from its descriptor, so ``abort`` needs a duplicate to end the handshake.
+        with sock.dup() as duplicate:
             self._track(duplicate)
-            secured = context.wrap_socket(sock, server_hostname=name.rstrip("."))
-        self._track(secured)
-        self._set_certificate(secured.getpeercert(binary_form=True))
-        return secured
+            tls_socket = context.wrap_socket(sock, server_hostname=server_name.rstrip("."))
+        self._track(tls_socket)
+        self._record_certificate(tls_socket.getpeercert(binary_form=True))
+        return tls_socket
 
-    def _set_certificate(self, peer: bytes | None) -> None:
-        self.certificates = Certificates(not_after(peer), self.trust.own_not_after if self.trust else None)
+    def _record_certificate(self, peer_certificate: bytes | None) -> None:
+        own_not_after = self.trust.own_not_after if self.trust else None
+        self.certificates = Certificates(not_after(peer_certificate), own_not_after)
 
     def _track(self, sock: socket.socket) -> None:
+        """Make a socket known to ``abort``."""
         self.open_sockets.add(sock)
         if self._is_aborted:
             self.abort()
-
-    def read_refused_certificate(self, deadline: float) -> bool:
-        """Read the expiry time of a certificate that could not be verified; None if that fails before ``deadline``.
-
-        Return whether there was enough time. The connection is for the handshake only: without verification, client
-        certificate, token or request.
-        """
-        self._set_certificate(None)
-        try:
-            self._open(unverified_context(), deadline).close()
-        except TimeoutError:
-            return False
-        except Exception:  # noqa: BLE001, S110  # Anything can be wrong with a certificate that was refused.
-            pass
-        return True
-
-
-class _Kept(NamedTuple):
-    """A connection, and when it is to be replaced, in monotonic time."""
-
-    sock: socket.socket
-    until: float
 
 
 def _has_input(sock: socket.socket) -> bool:
@@ -202,51 +220,3 @@ def _has_input(sock: socket.socket) -> bool:
     poll = select.poll()
     poll.register(sock, select.POLLIN)
     return bool(poll.poll(0))
-
-
-# Proxies. One that does not work proves nothing about the agent.
-
-
-class ProxyError(OSError):
-    """The proxy cannot be reached, or does not forward requests to the agent."""
-
-
-class GatewayError(ProxyError):
-    """The proxy cannot reach the agent; ``status`` is the HTTP status of its response."""
-
-    def __init__(self, status: int) -> None:
-        super().__init__(status)
-        self.status = status
-
-
-def proxy_headers(proxy: Proxy | None) -> dict[str, str]:
-    """Return the headers for the authentication at a proxy."""
-    return {"Proxy-Authorization": proxy.basic_auth.to_header()} if proxy and proxy.basic_auth else {}
-
-
-def connect_to_proxy(proxy: Proxy, network: Network, deadline: float) -> socket.socket:
-    """Connect to ``proxy`` before ``deadline`` (monotonic seconds). Raises ProxyError."""
-    try:
-        return connect(proxy.address, network, deadline)
-    except OSError as error:
-        if error.errno in EXHAUSTED:
-            raise
-        raise ProxyError(f"cannot connect to the proxy: {error.strerror or 'timeout'}") from None
-
-
-def open_tunnel(sock: socket.socket, proxy: Proxy, to: Address, deadline: float) -> None:
-    """Ask the proxy at the other end of ``sock`` for a connection to the agent.
-
-    Raises ProxyError, and TimeoutError if nobody responds before ``deadline`` (monotonic seconds).
-    """
-    request = format_request("CONNECT", to.host_port, {"Host": to.host_port, **proxy_headers(proxy)})
-    try:
-        status = exchange(sock, request, Limits(deadline, body_limit=0)).status_code
-    except TimeoutError:
-        raise
-    except (OSError, InvalidResponse):
-        raise ProxyError("no valid response of the proxy") from None
-    if status in GATEWAY_STATUSES:
-        raise GatewayError(status)
-    if status != HTTPStatus.OK:
-        raise ProxyError(f"the proxy refused CONNECT (HTTP {status})")

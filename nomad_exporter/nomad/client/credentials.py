@@ -1,4 +1,4 @@
-"""The tokens and TLS contexts in use: agents with equal settings share them, and changed files are read again.
+"""The cache of tokens and TLS contexts. Agents with equal settings share them, and changed files are read again.
 
 While a file is missing, incomplete, invalid or on a dead mount, the last good value stays in use.
 """
@@ -18,19 +18,18 @@ from typing import Generic, TypeVar
 from nomad_exporter.base import logs
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.nomad.agent import Agent, Tls
-from nomad_exporter.nomad.client import tls
+from nomad_exporter.nomad.client import tls, token_form
 from nomad_exporter.nomad.client.blocking import BlockingCalls
-from nomad_exporter.nomad.client.sockets import Waiting
-from nomad_exporter.nomad.client.token_form import token_warning
+from nomad_exporter.nomad.client.network import Waiting
 
 TLS_SECONDS = 1.0
-"""How often certificates and keys are compared with those that were read."""
+"""How often the files of certificates and keys are checked for a change."""
 
 TOKEN_SECONDS = 15.0
-"""How often a token is read; a rejected one is read again at once."""
+"""How often a token file is read. If an agent rejects the token, the file is read again at once."""
 
 RETRY_SECONDS = 1.0
-"""How long after an error the next attempt is due, at the latest."""
+"""The longest time after an error until the files are read again."""
 
 PATIENCE_SECONDS = 0.2
 """How long a poll waits for files if the last good value can be used."""
@@ -49,73 +48,86 @@ _log = logs.get_logger(__name__)
 
 @dataclass(slots=True, eq=False)
 class _Entry(Generic[T]):
-    """The last good value of a credential, the error of the newest read, and when the next one is due."""
+    """The cached state of one credential."""
 
     value: T | None = None
+    """The last good value."""
     error: Exception | None = None
-    due: float = -math.inf
+    """The error of the newest read, or None if that read succeeded."""
+    next_read_at: float = -math.inf
+    """In monotonic seconds."""
 
 
-class _Reloading(Generic[K, T]):
-    """Values that are loaded from files, by key. ``load`` receives the last good value, and may return it."""
+class _FileCache(Generic[K, T]):
+    """A cache of values that are loaded from files. ``load`` receives the key and the last good value."""
 
     def __init__(
         self, load: Callable[[K, T | None], T], waiting: Waiting, check_seconds: float, patience: float
     ) -> None:
-        self._load, self._waiting, self._check_seconds, self._patience = load, waiting, check_seconds, patience
+        self._load = load
+        self._waiting = waiting
+        self._check_seconds = check_seconds
+        self._patience = patience
         self._lock = threading.Lock()
         self._entries: dict[K, _Entry[T]] = {}
         self._reads = BlockingCalls[None]("credentials", MAX_READS)
 
-    def get(self, key: K, setting: str, deadline: float, at_once: bool = False) -> T:
-        """Return the value, as new as its files ``at_once``, else up to ``check_seconds`` older.
+    def get(self, key: K, setting: str, deadline: float, *, force: bool = False) -> T:
+        """Return the cached value. Read the files again if ``force`` is set or ``check_seconds`` have passed.
 
-        Raises the error of ``load`` if there is no good value, and CredentialError for ``setting`` at the ``deadline``.
+        If there is no good value, raises the error of ``load``. If the first read has not ended by the ``deadline``,
+        raises a CredentialError that names ``setting``.
         """
         now = time.monotonic()
         with self._lock:
             entry = self._entries.setdefault(key, _Entry())
-            is_due = at_once or now >= entry.due
+            is_due = force or now >= entry.next_read_at
             if is_due:
-                entry.due = now + self._check_seconds
-        has_value = entry.value is not None
-        if is_due or not (has_value or entry.error):
-            self._read(key, entry, min(deadline, now + self._patience) if has_value else deadline)
+                entry.next_read_at = now + self._check_seconds
+        if entry.value is not None:
+            if is_due:
+                self._read(key, entry, min(deadline, now + self._patience))
+        elif is_due or entry.error is None:
+            # With neither a value nor an error, another thread is still in the first read. Wait for that read.
+            self._read(key, entry, deadline)
+
         if entry.value is not None:
             return entry.value
         if entry.error is None:
             raise CredentialError(None, "cannot be read in time", setting)
-        raise entry.error.with_traceback(None)  # Several threads raise it, and each would add its frames.
+        raise entry.error.with_traceback(None)  # Otherwise, each raise would add its frames to the cached error.
+
+    def keep(self, keys: Collection[K]) -> None:
+        """Drop every entry whose key is not in ``keys``."""
+        with self._lock:
+            self._entries = {key: entry for key, entry in self._entries.items() if key in keys}
 
     def _read(self, key: K, entry: _Entry[T], deadline: float) -> None:
         try:
             with self._waiting():
                 self._reads.run(key, partial(self._refresh, key, entry), deadline)
         except TimeoutError:
-            pass  # The read goes on.
+            pass  # The read goes on in the background, and updates the entry when it ends.
 
     def _refresh(self, key: K, entry: _Entry[T]) -> None:
-        """Load the value, or record the error."""
+        """Load the value into the entry, or record the error there."""
         try:
-            entry.value, entry.error = self._load(key, entry.value), None
+            entry.value = self._load(key, entry.value)
         except (CredentialError, OSError) as error:
             if entry.value is not None and str(error) != str(entry.error):
                 _log.warning("failed to reload credentials, keeping the previous ones", error=error)
             entry.error = error.with_traceback(None)
-            entry.due = min(entry.due, time.monotonic() + RETRY_SECONDS)
-
-    def keep(self, keys: Collection[K]) -> None:
-        """Drop all values except those of ``keys``."""
-        with self._lock:
-            self._entries = {key: entry for key, entry in self._entries.items() if key in keys}
+            entry.next_read_at = min(entry.next_read_at, time.monotonic() + RETRY_SECONDS)
+        else:
+            entry.error = None
 
 
 class SharedCredentials:
     """The tokens and TLS contexts of all agents, read from their files. Safe for threads.
 
-    ``waiting`` returns the context of a block in which a thread waits for a file. Files in use are checked every
-    ``token_seconds`` and ``tls_seconds``; a poll with a good value waits for that for ``patience`` seconds at most.
-    ``warn`` is called once for each new content of a token file that has no token's form.
+    Token files in use are checked every ``token_seconds``, and TLS files every ``tls_seconds``. A poll that has a good
+    value waits at most ``patience`` seconds for such a check, inside the context that ``waiting`` returns.
+    ``warn`` is called once for each new content of a token file that does not look like a token.
     """
 
     def __init__(
@@ -127,30 +139,41 @@ class SharedCredentials:
         warn: Warn = _log.warning,
     ) -> None:
         self._warn = warn
-        self._tokens = _Reloading[Path, str](self._read_token, waiting, token_seconds, patience)
-        # One with the system's root certificates takes 900 kB.
-        self._trusts = _Reloading[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
+        self._tokens = _FileCache[Path, str](self._read_token, waiting, token_seconds, patience)
+        # Agents must share their TLS contexts: a context with the system's root certificates takes 900 kB.
+        self._trusts = _FileCache[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
 
-    def _read_token(self, file: Path, previous: str | None) -> str:
-        token = tls.read_token(file)
-        if token != previous and (warning := token_warning(token)):
-            self._warn(f"{file} {warning}")
-        return token
-
-    def token(self, file: Path, deadline: float, at_once: bool = False) -> str:
-        """Return the token in a file before ``deadline``, the newest one if ``at_once``. Raises CredentialError."""
-        return self._tokens.get(file, "token_file", deadline, at_once)
-
-    def trust(self, settings: Tls, deadline: float) -> tls.Trust:
-        """Return the TLS context for ``settings`` before ``deadline``; another one after a change of the files.
+    def token(self, file: Path, deadline: float, *, force: bool = False) -> str:
+        """Return the token in a file before ``deadline``. With ``force``, read the file again now.
 
         Raises CredentialError.
         """
-        setting = next((name for name in ("ca_file", "ca_path", "cert_file") if getattr(settings, name)), "ca_file")
-        return self._trusts.get(settings, setting, deadline)
+        return self._tokens.get(file, "token_file", deadline, force=force)
+
+    def trust(self, settings: Tls, deadline: float) -> tls.Trust:
+        """Return the TLS context for ``settings`` before ``deadline``. It stays the same object until a file changes.
+
+        Raises CredentialError.
+        """
+        return self._trusts.get(settings, _first_file_setting(settings), deadline)
 
     def keep(self, agents: Iterable[Agent]) -> None:
-        """Drop what none of ``agents`` uses."""
-        used = [*agents]
-        self._tokens.keep({agent.credentials.token_file for agent in used if agent.credentials.token_file})
-        self._trusts.keep({agent.tls for agent in used})
+        """Drop the tokens and the TLS contexts that none of ``agents`` uses."""
+        agents = list(agents)
+        self._tokens.keep({agent.credentials.token_file for agent in agents if agent.credentials.token_file})
+        self._trusts.keep({agent.tls for agent in agents})
+
+    def _read_token(self, file: Path, previous: str | None) -> str:
+        token = token_form.read_token(file)
+        warning = token_form.token_warning(token)
+        if warning and token != previous:
+            self._warn(f"{file} {warning}")
+        return token
+
+
+def _first_file_setting(settings: Tls) -> str:
+    """Return the name of the setting to blame if the TLS files cannot be read in time."""
+    for name in ("ca_file", "ca_path", "cert_file"):
+        if getattr(settings, name):
+            return name
+    return "ca_file"

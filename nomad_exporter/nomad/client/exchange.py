@@ -17,7 +17,8 @@ from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
 from nomad_exporter.nomad.client.compression import GzipDecoder
 from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
-from nomad_exporter.nomad.client.sockets import Waiting, remaining
+from nomad_exporter.nomad.client.network import Waiting
+from nomad_exporter.nomad.client.sockets import remaining
 from nomad_exporter.nomad.sizes import KIB
 
 OVERHEAD_BYTES = 64 * KIB

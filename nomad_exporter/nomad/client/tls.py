@@ -12,7 +12,6 @@ from nomad_exporter.base.credential_files import (
     fingerprint,
     load_ca_file,
     load_key_pair,
-    read,
 )
 from nomad_exporter.nomad.agent import Tls
 
@@ -21,8 +20,8 @@ from nomad_exporter.nomad.agent import Tls
 class Certificates:
     """Expiry times, in Unix time, of the agent's certificate (``peer``) and of the exporter's (``own``).
 
-    The agent's certificate may be one that the exporter refused. A time is None if there is no such certificate, or if
-    the certificate cannot be parsed.
+    The agent's certificate counts even if it could not be verified. A time is None if there is no such certificate, or
+    if the certificate cannot be parsed.
     """
 
     peer: float | None = None
@@ -30,43 +29,51 @@ class Certificates:
 
 
 def not_after(certificate: bytes | None) -> float | None:
-    """Return the expiry time of a PEM or DER certificate, in Unix time; None if it cannot be parsed."""
-    from cryptography import x509  # Imported here: it takes 10 MB, which only TLS needs.
+    """Return the expiry time of a PEM or DER certificate, in Unix time, or None if it cannot be parsed."""
+    from cryptography import x509  # Imported here, because the library takes 10 MB and only TLS needs it.
 
     if not certificate:
         return None
-    load = x509.load_pem_x509_certificate if b"-----BEGIN" in certificate else x509.load_der_x509_certificate
     try:
-        return load(certificate).not_valid_after_utc.timestamp()
+        if b"-----BEGIN" in certificate:
+            parsed = x509.load_pem_x509_certificate(certificate)
+        else:
+            parsed = x509.load_der_x509_certificate(certificate)
+        return parsed.not_valid_after_utc.timestamp()
     except (ValueError, x509.InvalidVersion):
         return None
 
 
 def context(tls: Tls) -> ssl.SSLContext:
     """Return a client context for ``tls``, with TLS 1.2 or later. Raises CredentialError."""
-    new = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    new.minimum_version = ssl.TLSVersion.TLSv1_2
-    # As Nomad: a common name is not verified by all who issue certificates.
-    new.hostname_checks_common_name = False
-    _load_roots(new, tls)
+    ssl_context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    ssl_context.minimum_version = ssl.TLSVersion.TLSv1_2
+    # Like Nomad, ignore the common name. Not every CA verifies that name before it issues a certificate.
+    ssl_context.hostname_checks_common_name = False
+    _load_roots(ssl_context, tls)
     if tls.skip_verify:
-        new.check_hostname, new.verify_mode = False, ssl.CERT_NONE
+        _disable_verification(ssl_context)
     if tls.cert_file and tls.key_file:
-        load_key_pair(new, tls.cert_file, tls.key_file)
-    return new
+        load_key_pair(ssl_context, tls.cert_file, tls.key_file)
+    return ssl_context
 
 
 def unverified_context() -> ssl.SSLContext:
-    """Return a context that accepts any certificate and has none of its own."""
-    new = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    new.check_hostname, new.verify_mode = False, ssl.CERT_NONE
-    return new
+    """Return a context that accepts any certificate and sends no client certificate."""
+    ssl_context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    _disable_verification(ssl_context)
+    return ssl_context
+
+
+def _disable_verification(ssl_context: ssl.SSLContext) -> None:
+    ssl_context.check_hostname = False
+    ssl_context.verify_mode = ssl.CERT_NONE
 
 
 def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
-    """Load the CA file, else every file below the CA directory, else the system's root certificates."""
+    """Load the CA file, or every file below the CA directory. If neither is set, load the system's roots."""
     if tls.ca_file or tls.ca_path:
-        # As for Nomad's own command, an intermediate CA is enough.
+        # Like the command nomad, accept an intermediate CA without its root.
         ssl_context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if tls.ca_file:
         load_ca_file(ssl_context, tls.ca_file)
@@ -78,7 +85,7 @@ def _load_roots(ssl_context: ssl.SSLContext, tls: Tls) -> None:
 
 
 def _files_below(directory: Path) -> list[Path]:
-    """Return the files of a CA directory, at least one. Raises CredentialError."""
+    """Return the files of a CA directory. Raises CredentialError if there is none, or if they cannot be listed."""
     try:
         files = sorted(path for path in directory.rglob("*") if path.is_file())  # Recursively, as Nomad does.
         if not files and directory.is_dir():
@@ -91,18 +98,6 @@ def _files_below(directory: Path) -> list[Path]:
     return files
 
 
-def read_token(path: Path) -> str:
-    """Return the token in a file. Raises CredentialError, also for an empty file and a text that no header can have."""
-    token = read(path)
-    if not token:
-        raise CredentialError(path, "file is empty")
-    if "\n" in token and "SecretID" in token.replace(" ", ""):
-        raise CredentialError(path, "must hold only the Secret ID, not the whole output of nomad acl")
-    if not (token.isascii() and token.isprintable()):
-        raise CredentialError(path, "must be one line of printable ASCII")
-    return token
-
-
 @dataclass(frozen=True, slots=True)
 class Trust:
     """The context for the TLS settings of an agent, and the expiry time of the exporter's certificate in it."""
@@ -110,14 +105,18 @@ class Trust:
     context: ssl.SSLContext
     own_not_after: float | None
     files: Fingerprint
-    """The state of the files that both were loaded from."""
+    """The state of the files from which the context was loaded."""
 
 
 def load_trust(tls: Tls, previous: Trust | None = None) -> Trust:
-    """Return the context for ``tls``: the ``previous`` one unless a file has changed. Raises CredentialError."""
-    # A context is replaced, not extended, because a CA cannot be removed from a context that is in use.
+    """Return ``previous`` if no file has changed, and otherwise a new context for ``tls``. Raises CredentialError."""
     paths = [path for path in (tls.ca_file, tls.cert_file, tls.key_file) if path]
-    files = fingerprint([*paths, *_files_below(tls.ca_path)] if tls.ca_path and not tls.ca_file else paths)
+    if tls.ca_path and not tls.ca_file:
+        paths += _files_below(tls.ca_path)
+    files = fingerprint(paths)
     if previous and previous.files == files:
         return previous
-    return Trust(context(tls), not_after(tls.cert_file.read_bytes() if tls.cert_file else None), files)
+    # The context is replaced instead of extended, because a CA cannot be removed from a context.
+    ssl_context = context(tls)
+    own_certificate = tls.cert_file.read_bytes() if tls.cert_file else None
+    return Trust(ssl_context, not_after(own_certificate), files)

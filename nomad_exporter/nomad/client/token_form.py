@@ -1,9 +1,12 @@
-"""The form of a token, and what people save in the place of one."""
+"""Reads a token file, and recognizes what people save in place of a token by mistake."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
+
+from nomad_exporter.base.credential_files import CredentialError, read
 
 _TOKEN = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|eyJ[\w-]+\.[\w-]+\.[\w-]+")
 """The Secret ID of an ACL token, or a workload identity."""
@@ -16,12 +19,30 @@ _MISTAKES: Mapping[str, str] = {
     r"[A-Za-z0-9+/]{48}(Cg==)?$": "decode it from base64",
     r"": "use the Secret ID of the token",
 }
-"""The remedy by a pattern of the beginning; the first match counts."""
+"""The remedy for each pattern with which a wrong token can begin. The first pattern that matches counts."""
+
+
+def read_token(path: Path) -> str:
+    """Return the token in a file.
+
+    Raises CredentialError if the file cannot be read, is empty, or has a text that cannot be sent in a header.
+    """
+    token = read(path)
+    if not token:
+        raise CredentialError(path, "file is empty")
+    if "\n" in token and "SecretID" in token.replace(" ", ""):
+        raise CredentialError(path, "must hold only the Secret ID, not the whole output of nomad acl")
+    if not (token.isascii() and token.isprintable()):
+        raise CredentialError(path, "must be one line of printable ASCII")
+    return token
 
 
 def token_warning(token: str) -> str:
-    """Return what to say after the name of a setting with this token, and no part of it; empty if its form is right."""
-    # No error: a proxy may replace the token, and an agent without ACLs ignores it.
+    """Return a warning if the text does not look like a token, and otherwise an empty text.
+
+    The warning is meant to follow the name of a setting or a file. It quotes no part of the token.
+    """
+    # This is only a warning, because a proxy may replace the token, and an agent without ACLs ignores the token.
     if not token or _TOKEN.fullmatch(token):
         return ""
     remedy = next(remedy for pattern, remedy in _MISTAKES.items() if re.match(pattern, token))

@@ -23,7 +23,7 @@ from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.nomad.agent import Address, Agent, Tls
-from nomad_exporter.nomad.client.tls import read_token
+from nomad_exporter.nomad.client.token_form import read_token
 from nomad_exporter.server.tls import ServerTls, TlsError, build_context
 
 CA = trustme.CA()

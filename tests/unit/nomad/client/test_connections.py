@@ -6,7 +6,7 @@ import socket
 
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.client.connections import Connections
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 
 
 def connections_with(*sockets: socket.socket) -> Connections:

@@ -15,7 +15,7 @@ import pytest
 
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.nomad.agent import Address, Agent, Tls
-from nomad_exporter.nomad.client import credentials, tls
+from nomad_exporter.nomad.client import credentials, tls, token_form
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from tests.support.transports import fresh_credentials
 from tests.support.waiting import PATIENCE
@@ -58,7 +58,7 @@ def later() -> float:
 
 def test_file_is_read_once_for_all_agents(token_file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     reads = count()
-    monkeypatch.setattr(tls, "read_token", lambda _: f"read {next(reads)}")
+    monkeypatch.setattr(token_form, "read_token", lambda _: f"read {next(reads)}")
     shared = SharedCredentials(token_seconds=PATIENCE)
 
     assert {shared.token(token_file, later()) for _ in range(100)} == {"read 0"}
@@ -70,7 +70,7 @@ def test_rejected_token_is_read_at_once(token_file: Path) -> None:
     token_file.write_text("new")
 
     assert shared.token(token_file, later()) == "old"
-    assert shared.token(token_file, later(), at_once=True) == "new"
+    assert shared.token(token_file, later(), force=True) == "new"
 
 
 def test_settings_share_a_context_only_if_they_are_equal() -> None:

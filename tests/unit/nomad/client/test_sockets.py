@@ -11,12 +11,8 @@ from typing import Any
 import pytest
 
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.nomad.client.sockets import (
-    ConnectTimeout,
-    Network,
-    connect,
-    connect_timeout,
-)
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.sockets import ConnectTimeout, connect, connect_timeout
 from tests.support.agents import free_port, full_listen_queue
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
@@ -47,9 +43,6 @@ def resolve_to(monkeypatch: pytest.MonkeyPatch, *ports: int) -> Address:
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
     return Address("http", "nomad.example", 4646)
-
-
-# Connecting.
 
 
 def test_connect_opens_tcp_connection(listener: socket.socket) -> None:

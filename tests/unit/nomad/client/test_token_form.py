@@ -12,8 +12,7 @@ from click.testing import CliRunner
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.cli.entry import command
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.tls import read_token
-from nomad_exporter.nomad.client.token_form import token_warning
+from nomad_exporter.nomad.client.token_form import read_token, token_warning
 from tests.support.waiting import PATIENCE
 
 UUID = "b64f2a6e-7d1c-4a51-9f50-0d6c1f0e9a11"
@@ -67,7 +66,7 @@ def test_file_in_use_warns_once_for_each_content(tmp_path: Path) -> None:
     shared = SharedCredentials(patience=PATIENCE, warn=warnings.append)
     for content in ("'a'", "'a'", UUID, "'b'"):
         file.write_text(content)
-        assert shared.token(file, time.monotonic() + PATIENCE, at_once=True) == content
+        assert shared.token(file, time.monotonic() + PATIENCE, force=True) == content
 
     assert warnings == [f"{file} {QUOTES}"] * 2
 

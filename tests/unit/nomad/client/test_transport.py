@@ -16,7 +16,8 @@ import responses
 
 from nomad_exporter import __version__
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
-from nomad_exporter.nomad.client.sockets import Ages, Network
+from nomad_exporter.nomad.client.ages import Ages
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 import pytest
 
 from nomad_exporter.nomad.agent import Address, Agent, Proxy, Tls
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply

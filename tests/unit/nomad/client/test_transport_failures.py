@@ -15,10 +15,11 @@ import requests
 
 from nomad_exporter.base.credential_files import read as read_credential
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
+from nomad_exporter.nomad.client.classification import classify
 from nomad_exporter.nomad.client.credentials import SharedCredentials
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.tls import Trust
-from nomad_exporter.nomad.client.transport import Transport, classify
+from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending

@@ -9,7 +9,7 @@ import pytest
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Agent, Credentials, Tls
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.sources import SELF

@@ -11,7 +11,7 @@ import pytest
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.nomad.agent import Address, Agent, Proxy, Secret, Tls
-from nomad_exporter.nomad.client.sockets import Network
+from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf

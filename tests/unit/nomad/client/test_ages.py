@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.nomad.client.sockets import MAX_SHARE, MIN_AGE, Ages
+from nomad_exporter.nomad.client.ages import MAX_SHARE, MIN_AGE, Ages
 
 NAMES = [f"c{number}" for number in range(1000)]
 

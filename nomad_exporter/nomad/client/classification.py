@@ -1,0 +1,155 @@
+"""Classifies the exception of a request as a failure, with a reason from the closed list."""
+
+from __future__ import annotations
+
+import errno
+import socket
+import ssl
+from collections.abc import Iterator
+
+import requests
+
+from nomad_exporter.base import durations, logs
+from nomad_exporter.base.credential_files import EXHAUSTED, CredentialError
+from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
+from nomad_exporter.nomad.client.proxy import GatewayError, ProxyError
+from nomad_exporter.nomad.client.sockets import ConnectTimeout, connect_timeout
+from nomad_exporter.nomad.failures import Failure, FailureReason
+
+_log = logs.get_logger(__name__)
+
+_CLOSED = "connection closed before the response was complete"
+_NOT_HTTP = "response is not valid HTTP"
+_INVALID_HOST = "invalid host name"
+
+FAILURES: tuple[tuple[type[BaseException], FailureReason, str], ...] = (
+    (TooManyBytes, FailureReason.TOO_LARGE, "{error}"),
+    (GatewayError, FailureReason.GATEWAY, "HTTP {error.status}, not from Nomad"),
+    (ProxyError, FailureReason.PROXY, "{error}"),
+    (CredentialError, FailureReason.CREDENTIALS, "{error.summary}"),
+    (socket.gaierror, FailureReason.DNS, "cannot resolve host name"),
+    (UnicodeError, FailureReason.DNS, _INVALID_HOST),
+    (ssl.SSLCertVerificationError, FailureReason.TLS, "cannot verify agent certificate: {error.verify_message}"),
+    (ssl.SSLEOFError, FailureReason.RESET, _CLOSED),
+    (ssl.SSLZeroReturnError, FailureReason.RESET, _CLOSED),
+    (ssl.SSLError, FailureReason.TLS, "{tls_detail}"),
+    (ConnectTimeout, FailureReason.TIMEOUT, "no connection within {connect_timeout}"),
+    (TimeoutError, FailureReason.TIMEOUT, "no complete response within {timeout}"),
+    (ConnectionRefusedError, FailureReason.REFUSED, "connection refused"),
+    (FileNotFoundError, FailureReason.REFUSED, "no such socket"),
+    (PermissionError, FailureReason.CREDENTIALS, "permission denied (socket permissions or firewall)"),
+    (ConnectionError, FailureReason.RESET, _CLOSED),
+    (InvalidResponse, FailureReason.PROTOCOL, "{error}"),
+    (requests.exceptions.InvalidURL, FailureReason.DNS, _INVALID_HOST),
+    (ValueError, FailureReason.PROTOCOL, _NOT_HTTP),
+    (requests.RequestException, FailureReason.PROTOCOL, _NOT_HTTP),
+)
+"""Rows of exception type, reason and template of the detail. The first row that matches counts."""
+
+_NO_THREAD = "can't start new thread"
+"""The message of Python's RuntimeError when the process has reached its limit of threads."""
+
+_NO_ROUTE = {errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EADDRNOTAVAIL}
+
+_AGENT_EXPIRED = 10
+"""OpenSSL's verification result X509_V_ERR_CERT_HAS_EXPIRED: the certificate of the agent or of its CA has expired."""
+
+_WRONG_NAME = (62, 64)
+"""OpenSSL's verification results X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
+
+_CLIENT_EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
+"""OpenSSL's reason code for the alert with which the agent rejects an expired client certificate."""
+
+_TLS_DETAILS = {
+    "WRONG_VERSION_NUMBER": "agent speaks plain HTTP, but its address starts with https://",
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": "agent requires a client certificate",
+    "SSLV3_ALERT_BAD_CERTIFICATE": "agent rejected the client certificate, or requires one",
+    "TLSV1_ALERT_UNKNOWN_CA": "agent does not trust the CA of the client certificate",
+    _CLIENT_EXPIRED: "client certificate has expired",
+    "TLSV1_ALERT_PROTOCOL_VERSION": "agent does not support TLS 1.2 or later",
+    "UNSUPPORTED_PROTOCOL": "agent does not support TLS 1.2 or later",
+}
+"""The detail for each of OpenSSL's reason codes."""
+
+
+def classify(error: BaseException, seconds: float) -> Failure:
+    """Return the failure for the exception of a request that had a timeout of ``seconds``.
+
+    The innermost cause that is recognized determines the failure. The detail never contains a secret or a text from the
+    agent.
+    """
+    for cause in _causes(error):
+        failure = _lack_of_resources(cause) or _listed_failure(cause, seconds) or _unreachable(cause)
+        if failure:
+            return failure
+    _log.internal_error(error, during="request to an agent")
+    return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
+
+
+def is_unverified_certificate(error: BaseException) -> bool:
+    """Return whether the request failed because the agent's certificate could not be verified."""
+    return any(isinstance(cause, ssl.SSLCertVerificationError) for cause in _causes(error))
+
+
+def _causes(error: BaseException) -> Iterator[BaseException]:
+    """Return the exception and its causes, the innermost first."""
+    found: list[BaseException] = []
+    pending: list[object] = [error]
+    while pending:
+        candidate = pending.pop()
+        if not isinstance(candidate, BaseException) or candidate in found:
+            continue
+        found.append(candidate)
+        pending.extend(candidate.args)  # An exception of the library requests can have its cause as an argument.
+        if not candidate.__suppress_context__:
+            pending.append(candidate.__context__)
+        pending.append(candidate.__cause__)
+    return reversed(found)
+
+
+def _lack_of_resources(error: BaseException) -> Failure | None:
+    """Return the failure if the exporter has run out of files, memory or threads."""
+    if isinstance(error, OSError) and error.errno in EXHAUSTED:
+        cause = error.strerror or str(error)
+    elif str(error) == _NO_THREAD:
+        cause = _NO_THREAD
+    else:
+        return None
+    return Failure(FailureReason.INTERNAL, f"the exporter lacks resources: {cause}")
+
+
+def _listed_failure(error: BaseException, seconds: float) -> Failure | None:
+    """Return the failure by the table ``FAILURES``, or None if no row matches."""
+    for kind, reason, template in FAILURES:
+        if isinstance(error, kind):
+            return _build_failure(error, reason, template, seconds)
+    return None
+
+
+def _build_failure(error: BaseException, reason: FailureReason, template: str, seconds: float) -> Failure:
+    tls_reason = str(getattr(error, "reason", None))
+    verify_code = getattr(error, "verify_code", None)
+    detail = template.format(
+        error=error,
+        tls_detail=_TLS_DETAILS.get(tls_reason, "TLS handshake failed"),
+        timeout=durations.text(seconds),
+        connect_timeout=durations.text(connect_timeout(seconds)),
+    )
+    if isinstance(error, GatewayError):
+        return Failure(reason, detail, status=error.status)
+    if isinstance(error, CredentialError):
+        return Failure(reason, detail, file=error.file)
+    if tls_reason == _CLIENT_EXPIRED:
+        return Failure(FailureReason.CERTIFICATE_EXPIRED, detail, is_client_certificate=True)
+    if verify_code == _AGENT_EXPIRED:
+        return Failure(FailureReason.CERTIFICATE_EXPIRED, detail)
+    return Failure(reason, detail, is_wrong_name=verify_code in _WRONG_NAME)
+
+
+def _unreachable(error: BaseException) -> Failure | None:
+    """Return the failure for any other error of the system."""
+    if not isinstance(error, OSError):
+        return None
+    if error.errno in _NO_ROUTE:
+        return Failure(FailureReason.UNREACHABLE, "no route to host")
+    return Failure(FailureReason.UNREACHABLE, f"connection failed: {error.strerror or error}")
