@@ -9,18 +9,33 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  # Linters, packages and all tests, on the oldest supported Python.
+  all:
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
-    # Debian, whose packages .ci/run installs.
-    container: python:${{ matrix.python }}-bookworm
+    container:
+      image: python:3.11-bookworm # Debian, whose packages .ci/run installs
+      options: --privileged # Some tests call unshare.
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # A test installs from this clone, and pip takes minutes to clone a shallow one.
       - uses: mamba-org/setup-micromamba@v2 # for make actionlint
         with:
           init-shell: none
       - run: .ci/run
+
+  # What depends on the version of Python: the unit and contract tests.
+  python:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.12", "3.13", "3.14"]
+    container:
+      image: python:${{ matrix.python }}-bookworm
+      options: --privileged # A test calls unshare.
+    steps:
+      - uses: actions/checkout@v4
+      - run: make test
