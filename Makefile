@@ -11,7 +11,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint c
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test system pythons lint format docs public golden rules dashboards screenshot chart helm
+.PHONY: demo unit test system pythons libraries lint format docs public golden rules dashboards screenshot chart helm
 .PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
@@ -44,6 +44,16 @@ pythons: $(INSTALLED)
 	@set -e; for python in $$($(BIN)/python -m tools.pythons); do \
 		$(MAKE) --no-print-directory unit PYTHON=$$python VENV=$(VENV)/$${python##*/}; \
 	done
+
+# The tests that exercise our libraries, with other versions than constraints.txt pins, each in a new environment:
+# the lowest allowed, the newest allowed, and the newest released. VERSIONS=lowest selects one. Options in ARGS.
+VERSIONS := lowest allowed newest
+libraries:
+	@failed=; for versions in $(VERSIONS); do \
+		echo "Testing the $$versions versions"; \
+		$(PYTHON) -m tools.libraries $$versions build/libraries $(ARGS) || failed="$$failed $$versions"; \
+	done; \
+	[ -z "$$failed" ] || { echo "Failed with these versions:$$failed"; exit 1; }
 
 lint: $(INSTALLED)
 	$(BIN)/ruff format --check .
