@@ -14,8 +14,8 @@ from nomad_exporter.base import clock
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import ServerConfig
 from nomad_exporter.config.web_current import CurrentWebConfig
+from nomad_exporter.server.asgi import request_response
 from nomad_exporter.server.guard import Guard
-from nomad_exporter.server.http import request_response
 from nomad_exporter.server.listen import CannotListen, Listen, address_of, inherited, listen
 from nomad_exporter.server.protocol import limited_protocol
 from nomad_exporter.server.uvicorn import Listener

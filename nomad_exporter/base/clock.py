@@ -1,4 +1,8 @@
-"""Time: read from the system here only, and passed as an argument to everything else."""
+"""Instants, and the clock that returns them.
+
+Code that judges or reports a time takes a ``Clock`` or an ``Instant`` as an argument, so that tests can set the time.
+Code that only waits or limits a rate, such as a socket with a deadline, reads ``time.monotonic`` directly.
+"""
 
 from __future__ import annotations
 
@@ -13,26 +17,30 @@ class Instant:
     """A moment on the wall clock and on the monotonic clock, both in seconds."""
 
     wall: float
-    """Unix time, for people and for Prometheus. This clock can be set."""
+    """Unix time, for people and for Prometheus. This clock can be set forward or back."""
     monotonic: float
-    """For ages and deadlines. This clock is never set."""
+    """The time for ages and deadlines. This clock is never set."""
 
     def __add__(self, seconds: float) -> Instant:
         return Instant(self.wall + seconds, self.monotonic + seconds)
 
     def since(self, earlier: Instant) -> float:
-        """Return the seconds from ``earlier`` to this instant; negative if ``earlier`` is in fact later."""
+        """Return the seconds from ``earlier`` to this instant. The result is negative if ``earlier`` is later."""
         return self.monotonic - earlier.monotonic
 
 
 Clock = Callable[[], Instant]
-
-
-def phase(name: str) -> float:
-    """Return a fraction from 0 to 1 that belongs to a name: what repeats for many agents is spread by it."""
-    return zlib.crc32(name.encode()) / 2**32
+"""Returns the current time."""
 
 
 def now() -> Instant:
     """Return the current time of the system."""
     return Instant(time.time(), time.monotonic())
+
+
+def phase(name: str) -> float:
+    """Return a fraction from 0 to 1 that is always the same for ``name``.
+
+    Work that repeats for many agents uses it as an offset, so that the work is spread over its interval.
+    """
+    return zlib.crc32(name.encode()) / 2**32

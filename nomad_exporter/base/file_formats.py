@@ -1,4 +1,4 @@
-"""The forms in which editors and other programs save texts, certificates and keys."""
+"""Recognizes the formats in which editors and other programs save texts, certificates and keys."""
 
 from __future__ import annotations
 
@@ -6,8 +6,14 @@ import codecs
 import re
 from collections.abc import Mapping
 
+CERTIFICATE = b"CERTIFICATE-----"
+"""The label of a PEM block with a certificate: the end of its BEGIN line and of its END line."""
+
+PRIVATE_KEY = b"PRIVATE KEY-----"
+"""The label of a PEM block with a private key of any algorithm."""
+
 _DER = rb"\A\x30(?:[\x00-\x80]|\x81.|\x82..|\x83...)"
-"""The beginning of an ASN.1 sequence, with its length."""
+"""The first bytes of a binary certificate or key: the tag and the length of an ASN.1 sequence."""
 
 _PEM_CAUSES: Mapping[bytes, str] = {
     rb"\A(\xff\xfe|\xfe\xff)": "it is UTF-16; save it as UTF-8",
@@ -23,10 +29,7 @@ _PEM_CAUSES: Mapping[bytes, str] = {
     rb"[ \t]-----(BEGIN|END)": "its lines are indented; remove the indentation",
     rb"\A(?>.*-----BEGIN)(?!.*-----END)": "its end is missing",
 }
-"""Why OpenSSL refuses a file, by a pattern of its content; the first match counts."""
-
-CERTIFICATE, PRIVATE_KEY = b"CERTIFICATE-----", b"PRIVATE KEY-----"
-"""The ends of the lines that enclose a PEM block."""
+"""Why OpenSSL rejects a file, by a regular expression for its content. The first match counts."""
 
 _PEM_CONTENTS: Mapping[bytes, str] = {
     CERTIFICATE: "it holds a certificate",
@@ -34,15 +37,24 @@ _PEM_CONTENTS: Mapping[bytes, str] = {
     b"PUBLIC KEY-----": "it holds a public key",
     b"CERTIFICATE REQUEST-----": "it holds a certificate request",
 }
+"""What a file contains instead of the expected block, by the label of its PEM block."""
 
 
 def find_pem_cause(content: bytes, label: bytes) -> str:
-    """Return why a file that OpenSSL refuses has no usable block with this ``label``; empty if that is unclear."""
-    causes = (cause for pattern, cause in _PEM_CAUSES.items() if re.search(pattern, content, re.DOTALL))
-    others = (text for other, text in _PEM_CONTENTS.items() if other in content)
-    return next(causes, "its content is damaged" if label in content else next(others, ""))
+    """Explain why OpenSSL finds no usable block with ``label`` in a file. Return an empty text if that is unclear."""
+    for pattern, cause in _PEM_CAUSES.items():
+        if re.search(pattern, content, re.DOTALL):
+            return cause
+    if label in content:
+        return "its content is damaged"
+    for other_label, cause in _PEM_CONTENTS.items():
+        if other_label in content:
+            return cause
+    return ""
 
 
 def decode(content: bytes) -> str:
-    """Return a text in UTF-8, or in the UTF-16 of PowerShell, without byte order mark. Raises UnicodeDecodeError."""
-    return content.decode("utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")
+    """Decode UTF-8, or the UTF-16 that PowerShell writes, and drop a byte order mark. Raise UnicodeDecodeError."""
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return content.decode("utf-16")
+    return content.decode("utf-8-sig")

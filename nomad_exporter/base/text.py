@@ -6,19 +6,32 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 
+MAX_LISTED = 5
+"""The maximum number of names in a message."""
+
+MAX_KNOWN = 20
+"""The maximum number of known names that an error about an unknown name lists."""
+
 _JOINER = re.compile(r"(?<=[^\x00-\x7f])[\u200c\u200d]")
-"""A part of Persian and Indic words, and of emoji. After ASCII, it would only make two names look the same."""
+"""An invisible joiner or non-joiner after a character that is not ASCII.
+
+Persian and Indic words and emoji need these characters. After ASCII, they would only make two names look the same.
+"""
 
 
 def printable(text: str) -> str:
-    """Return ``text`` in one line, with a space for each character that moves the cursor or reorders the line.
+    """Return ``text`` as one line, with a space for each character that could move the cursor or reorder the line.
 
-    The texts of an agent pass here when they are decoded, other texts before a person reads them. Log lines escape such
-    characters instead.
+    Apply it to a text from an agent when the text is decoded, and to any other foreign text before a person reads it.
+    Log lines do not need it, because they escape such characters.
     """
     if text.isprintable():
         return text
-    return "".join(char if char.isprintable() or _JOINER.match(text, at) else " " for at, char in enumerate(text))
+    characters = list(text)
+    for index, character in enumerate(text):
+        if not character.isprintable() and not _JOINER.match(text, index):
+            characters[index] = " "
+    return "".join(characters)
 
 
 def is_printable(text: str) -> bool:
@@ -26,34 +39,33 @@ def is_printable(text: str) -> bool:
     return printable(text) == text
 
 
-MAX_LISTED = 5
-"""The maximum number of names in a message."""
-
-
-MAX_KNOWN = 20
-"""The maximum number of known names in an error about an unknown one."""
+def shorten(items: Sequence[str], limit: int = MAX_LISTED) -> list[str]:
+    """Return the first ``limit`` items, followed by "…" if there are more."""
+    shown = list(items[:limit])
+    if len(items) > limit:
+        shown.append("…")
+    return shown
 
 
 def format_list(items: Sequence[str], omitted: int = 0) -> str:
-    """Join the first ``MAX_LISTED`` items with commas, and append the number of the others as "and 12 more".
+    """Join the first ``MAX_LISTED`` items with commas, and count the remaining items, as in "a, b and 12 more".
 
-    ``omitted`` is the number of items that are not in ``items`` at all.
+    ``omitted`` is the number of further items that the caller has already left out of ``items``.
     """
     shown = items[:MAX_LISTED]
-    more = len(items) - len(shown) + omitted
-    return ", ".join(shown) + (f" and {more} more" if more else "")
-
-
-def shorten(items: Sequence[str], limit: int = MAX_LISTED) -> list[str]:
-    """Return the first ``limit`` items, and "…" if there are more."""
-    return [*items[:limit], *(["…"] if len(items) > limit else [])]
+    text = ", ".join(shown)
+    remaining = len(items) - len(shown) + omitted
+    if remaining:
+        return f"{text} and {remaining} more"
+    return text
 
 
 def list_known(names: Iterable[str]) -> str:
-    """Return the first ``MAX_KNOWN`` of the known names, for an error about an unknown one."""
-    return ", ".join(shorten([*islice(names, MAX_KNOWN + 1)], MAX_KNOWN))
+    """Join the first ``MAX_KNOWN`` names with commas, for an error about a name that is not among them."""
+    first_names = list(islice(names, MAX_KNOWN + 1))  # One more shows whether the list goes on.
+    return ", ".join(shorten(first_names, MAX_KNOWN))
 
 
 def name_agents(names: Sequence[str]) -> Mapping[str, str]:
-    """Return the fields that count agents and name the first of them."""
+    """Return the fields of a log line about several agents: their number, and the first few names."""
     return {"agents": str(len(names)), "names": ",".join(shorten(names))}

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from nomad_exporter.base import logs
-from nomad_exporter.base.credential_files import Fingerprint, fingerprint
+from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.reload import reject_removed_keys
 from nomad_exporter.server.guard import WebConfig

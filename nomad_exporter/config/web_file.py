@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from nomad_exporter.base import durations
-from nomad_exporter.base.credential_files import fingerprint
+from nomad_exporter.base.fingerprints import fingerprint
 from nomad_exporter.base.text import is_printable
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile

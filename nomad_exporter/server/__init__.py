@@ -1,13 +1,15 @@
 """The HTTP server of the exporter.
 
-A client passes these modules, from its first byte to the response:
+A request passes these modules, from its first byte to the response:
 
-- ``listen``: the sockets
-- ``uvicorn``: the accepted connection and its handshake, with the context that ``tls`` builds
-- ``protocol``: the number of connections, and the size and the time of each request and response
-- ``http``: requests and responses as values
-- ``guard``: the rate limit and the password
-- ``lanes``: threads for responses that take long
+- ``listen``: opens the listening sockets
+- ``accept``: accepts the connection and performs the handshake, with the context that ``tls`` builds
+- ``connection_limit``: chooses a connection to close if there are too many
+- ``protocol``: limits the size and the duration of each request and response
+- ``asgi``: turns the request into a value of ``http``, and sends the response
+- ``guard``: applies the rate limit, and has ``passwords`` verify the password
+- ``lanes``: runs slow handlers in threads
 
-``systemd`` reports to the service manager.
+``uvicorn`` starts and stops the server, ``tasks`` starts its background tasks, and ``systemd`` reports to the service
+manager.
 """

@@ -1,4 +1,7 @@
-"""Lanes: calls that take long run in a thread, one after the other, and only while a client waits for them."""
+"""Lanes, which keep slow calls off the event loop.
+
+A lane runs its calls in a thread, one after the other. It drops a call if no client waits for the result any more.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +15,10 @@ from nomad_exporter.server.http import HTTPError, Request
 from nomad_exporter.server.tasks import start_task
 
 CLIENT_LEFT = 499
-"""The status for a response that nobody waits for, as other servers count it."""
+"""The status under which a request is counted if its client left before the response, as in nginx."""
 
 ROUNDS = 5
-"""In how many rounds the event loop reads the end of a connection, and drops the call that waits for its result."""
+"""How many rounds the event loop needs to notice a closed connection and to drop the call of its request."""
 
 T = TypeVar("T")
 
@@ -31,35 +34,39 @@ class ClientLeft(HTTPError):
 
 @dataclass(slots=True, eq=False)
 class _Call(Generic[T]):
-    """A call, its result, and how many requests wait for it."""
-
     function: Callable[[], T]
     result: asyncio.Future[T]
     waiting: int = 0
+    """How many requests wait for the result."""
 
 
 class Lane(Generic[T]):
-    """Calls that run one after the other; used on one event loop.
+    """Runs calls one after the other. Use it on one event loop only.
 
-    Clients take turns, so that many calls of one client delay a call of another by one call. Requests with equal keys
-    share the next result.
+    Each client has its own queue, and the queues take turns. A client with many calls therefore delays another client
+    by only one call. Requests with equal keys share one call, unless that call has already begun.
     """
 
     def __init__(self) -> None:
-        self._next: dict[Hashable, _Call[T]] = {}
-        self._queues: dict[Hashable, dict[Hashable, _Call[T]]] = {}
+        self._pending: dict[Hashable, _Call[T]] = {}  # The calls that have not begun, by key.
+        self._queues: dict[Hashable, dict[Hashable, _Call[T]]] = {}  # In the order of their turns.
         self._worker: asyncio.Task[None] | None = None
 
     async def run(self, request: Request, key: Hashable, function: Callable[[], T], turn: Hashable = None) -> T:
-        """Return the result of ``function``, or of a call with the same ``key`` that has not begun yet.
+        """Return the result of ``function``, or of a pending call with the same ``key``.
 
-        ``turn`` divides the calls of a client, which then take turns, too. Raises ClientLeft.
+        A client has a separate queue for each value of ``turn``. Raise ClientLeft if the client of ``request`` closes
+        its connection first.
         """
-        call = self._next[key] = self._next.get(key) or _Call(function, asyncio.get_running_loop().create_future())
+        call = self._pending.get(key)
+        if call is None:
+            call = _Call(function, asyncio.get_running_loop().create_future())
+            self._pending[key] = call
         queue = self._queues.setdefault((request.client, turn), {})
         queue[key] = call
         if self._worker is None:
             self._worker = start_task(self._work(), "lane")
+
         call.waiting += 1
         try:
             await asyncio.wait((call.result, request.closed or call.result), return_when=asyncio.FIRST_COMPLETED)
@@ -68,14 +75,14 @@ class Lane(Generic[T]):
             return call.result.result()
         finally:
             call.waiting -= 1
-            if not call.waiting and self._next.get(key) is call:
-                del self._next[key]
+            if not call.waiting and self._pending.get(key) is call:
+                del self._pending[key]
                 queue.pop(key, None)
 
     async def _work(self) -> None:
-        """Run all calls that somebody waits for."""
+        """Run calls until none is pending."""
         loop = asyncio.get_running_loop()
-        while call := await self._take():
+        while call := await self._take_next():
             try:
                 call.result.set_result(await loop.run_in_executor(None, call.function))
             except Exception as error:  # noqa: BLE001  # The waiting requests raise it again.
@@ -85,20 +92,21 @@ class Lane(Generic[T]):
                     _log.internal_error(error, during="request whose client has left")
         self._worker = None
 
-    async def _take(self) -> _Call[T] | None:
-        """Return the oldest call of the client whose turn it is, and let the next client follow."""
-        # While a call ran, the event loop was slow. It now notices first which clients have left.
+    async def _take_next(self) -> _Call[T] | None:
+        """Remove and return the oldest call of the queue whose turn it is. Return None if no call is pending."""
+        # The previous call has slowed the event loop down. Let the loop first notice which clients have left.
         for _ in range(ROUNDS):
             await asyncio.sleep(0)
         while self._queues:
-            turn = next(iter(self._queues))
-            queue = self._queues.pop(turn)
+            owner = next(iter(self._queues))
+            queue = self._queues.pop(owner)
             if not queue:
                 continue
             key = next(iter(queue))
             call = queue.pop(key)
-            self._queues[turn] = queue
-            if self._next.get(key) is call:  # Else it has run for another client.
-                del self._next[key]  # A later request needs a later result.
+            self._queues[owner] = queue  # The queue is now the last to get a turn.
+            # A shared call is in several queues, and may already have run or been dropped.
+            if self._pending.get(key) is call:
+                del self._pending[key]  # A later request with this key needs a newer result.
                 return call
         return None

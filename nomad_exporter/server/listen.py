@@ -10,6 +10,21 @@ from collections.abc import MutableMapping
 from dataclasses import dataclass
 from pathlib import Path
 
+DEFAULT_MODE = 0o660
+"""The mode of a Unix socket, which lets its owner and its group connect."""
+
+MAX_PATH = 107
+"""The maximum length of the path of a Unix socket, in bytes. No client could connect to a longer path."""
+
+_BACKLOG = 1024
+"""How many connections can wait to be accepted."""
+
+_FIRST_INHERITED = 3
+"""The file descriptor of the first socket that systemd passes, as sd_listen_fds(3) defines."""
+
+_HTTP_FAMILIES = {socket.AF_INET, socket.AF_INET6, socket.AF_UNIX}
+"""The address families on which the server can serve HTTP."""
+
 
 @dataclass(frozen=True, slots=True)
 class Listen:
@@ -22,18 +37,13 @@ class Listen:
     def __str__(self) -> str:
         if self.path:
             return f"unix:{self.path}"
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        if ":" in self.host:  # IPv6
+            return f"[{self.host}]:{self.port}"
+        return f"{self.host}:{self.port}"
 
 
 class CannotListen(Exception):
-    """An address cannot be listened on; the text is the address and the cause."""
-
-
-DEFAULT_MODE = 0o660
-"""The mode of a Unix socket: its owner and its group may connect."""
-
-MAX_PATH = 107
-"""The maximum length of the path of a Unix socket, in bytes: no client could connect to a longer one."""
+    """The exporter cannot listen on an address. The message has the address and the cause."""
 
 
 class _RenamedSocket(socket.socket):
@@ -45,9 +55,11 @@ class _RenamedSocket(socket.socket):
 
 
 def listen(address: Listen, mode: int = DEFAULT_MODE) -> socket.socket:
-    """Return a socket that listens on ``address``; a Unix socket has this ``mode``. Raise CannotListen if it cannot."""
+    """Return a socket that listens on ``address``, or raise CannotListen. ``mode`` applies to a Unix socket."""
     try:
-        return _unix(Path(address.path), mode) if address.path else _tcp(address.host, address.port)
+        if address.path:
+            return _listen_on_unix(Path(address.path), mode)
+        return _listen_on_tcp(address.host, address.port)
     except OSError as error:
         raise CannotListen(f"{address}: {_cause(error)}") from None
     except UnicodeError:
@@ -55,78 +67,81 @@ def listen(address: Listen, mode: int = DEFAULT_MODE) -> socket.socket:
 
 
 def address_of(bound: socket.socket) -> Listen:
-    """Return the address at which clients reach a socket; the system may have chosen the port."""
+    """Return the address at which clients reach a socket. For port 0, it has the port that the system chose."""
     if isinstance(bound, _RenamedSocket):
         return Listen(path=str(bound.path))
     name = bound.getsockname()
     if isinstance(name, bytes):  # In the abstract namespace, which systemd and ss write with an @.
         return Listen(path="@" + name[1:].decode(errors="backslashreplace"))
-    return Listen(path=name) if isinstance(name, str) else Listen(str(name[0]), name[1])
+    if isinstance(name, str):
+        return Listen(path=name)
+    host, port, *_ = name
+    return Listen(str(host), port)
 
 
 def inherited(environment: MutableMapping[str, str] = os.environ) -> list[socket.socket]:
-    """Return the listening sockets that systemd has passed to this process, and remove its variables.
+    """Return the listening sockets that systemd has passed to this process, and remove systemd's variables.
 
-    Raises CannotListen if one of them is anything else; the text names the socket.
+    Raise CannotListen if a passed file descriptor is not a listening stream socket.
     """
-    is_ours = environment.pop("LISTEN_PID", "") == str(os.getpid())
-    number, names = environment.pop("LISTEN_FDS", "0"), environment.pop("LISTEN_FDNAMES", "")
-    if not is_ours:
+    process_id = environment.pop("LISTEN_PID", "")
+    count = environment.pop("LISTEN_FDS", "0")
+    names = environment.pop("LISTEN_FDNAMES", "").split(":")
+    if process_id != str(os.getpid()):  # The variables were meant for a parent process.
         return []
-    if not re.fullmatch(r"[0-9]{1,9}", number):
-        raise CannotListen(f"LISTEN_FDS must be a number (got {number!r})")
-    known = dict(enumerate(names.split(":")))
-    return [_inherit(_FIRST_INHERITED + index, known.get(index, "")) for index in range(int(number))]
+    if not re.fullmatch(r"[0-9]{1,9}", count):
+        raise CannotListen(f"LISTEN_FDS must be a number (got {count!r})")
+    name_by_index = dict(enumerate(names))
+    return [_inherit(_FIRST_INHERITED + index, name_by_index.get(index, "")) for index in range(int(count))]
 
 
 def _inherit(descriptor: int, name: str) -> socket.socket:
+    """Return the listening socket with this file descriptor. ``name`` is its name in errors, and may be empty."""
     name = name or f"file descriptor {descriptor}"
     try:
         passed = socket.socket(fileno=descriptor)
     except OSError as error:
         raise CannotListen(f"{name}: {_cause(error)}") from None
-    # No other kind of connection can carry HTTP here.
-    is_stream = passed.family in _FAMILIES and passed.type == socket.SOCK_STREAM
-    if is_stream and passed.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+    can_carry_http = passed.family in _HTTP_FAMILIES and passed.type == socket.SOCK_STREAM
+    if can_carry_http and passed.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         return passed
     address = address_of(passed)
     passed.close()
-    raise CannotListen(f"{name}{f' ({address})' if address != Listen() else ''} accepts no connections")
-
-
-_FIRST_INHERITED = 3
-"""The first file descriptor after the standard streams, as sd_listen_fds(3) defines."""
-
-_FAMILIES = {socket.AF_INET, socket.AF_INET6, socket.AF_UNIX}
+    if address != Listen():
+        name += f" ({address})"
+    raise CannotListen(f"{name} accepts no connections")
 
 
 def _cause(error: OSError) -> str:
     """Return the system's error message, without the address that Python appends."""
-    return os.strerror(error.errno) if error.errno and error.errno > 0 else error.strerror or str(error)
+    if error.errno and error.errno > 0:  # The errors of name resolution have negative numbers.
+        return os.strerror(error.errno)
+    return error.strerror or str(error)
 
 
-def _tcp(host: str, port: int) -> socket.socket:
+def _listen_on_tcp(host: str, port: int) -> socket.socket:
     if host:
-        family = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0][0]
-        return socket.create_server((host, port), family=family, backlog=1024)
+        addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        family, *_ = addresses[0]
+        return socket.create_server((host, port), family=family, backlog=_BACKLOG)
     if socket.has_dualstack_ipv6():
-        return socket.create_server(("", port), family=socket.AF_INET6, backlog=1024, dualstack_ipv6=True)
-    return socket.create_server(("", port), backlog=1024)
+        return socket.create_server(("", port), family=socket.AF_INET6, backlog=_BACKLOG, dualstack_ipv6=True)
+    return socket.create_server(("", port), backlog=_BACKLOG)
 
 
-def _unix(path: Path, mode: int) -> socket.socket:
-    """Return a Unix socket that listens on ``path``, in place of a socket on which no process listens."""
+def _listen_on_unix(path: Path, mode: int) -> socket.socket:
+    """Return a Unix socket that listens on ``path``. Replace an old socket there if no process listens on it."""
     if len(os.fsencode(path)) > MAX_PATH:
         raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG))
     if path.is_symlink() or path.exists():
         _require_stale(path)
-    # Under a name of its own, nobody can connect before the socket has its mode and listens.
+    # Bind to a temporary name, so that no client connects before the socket has its mode and listens.
     temporary = path.with_name(f".{os.getpid()}")
     bound = _RenamedSocket(path)
     try:
         bound.bind(str(temporary))
         temporary.chmod(mode)
-        bound.listen(1024)
+        bound.listen(_BACKLOG)
         temporary.rename(path)
     except OSError:
         bound.close()

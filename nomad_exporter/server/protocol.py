@@ -1,4 +1,8 @@
-"""uvicorn's protocol with the limits that uvicorn lacks: what one connection of a client can cost."""
+"""uvicorn's HTTP protocol, with limits on the memory and the time that one connection can take.
+
+The *head* of a request is its request line and its headers. ``Protocol`` overrides undocumented methods of uvicorn, so
+pyproject.toml allows only the versions of uvicorn that were tested.
+"""
 
 from __future__ import annotations
 
@@ -6,289 +10,299 @@ import asyncio
 import contextlib
 import socket
 import sys
-import typing
-from collections import Counter
 from collections.abc import Callable, Collection
 from http import HTTPStatus
-from typing import TypeVar, cast
+from typing import cast
 
 from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from nomad_exporter.base import logs, stacks
+from nomad_exporter.server.connection_limit import MAX_CONNECTIONS, find_surplus
 from nomad_exporter.server.http import Response, serialize_last, text
-from nomad_exporter.server.tls import is_allowed
+from nomad_exporter.server.tls import has_allowed_name
 
-MAX_CONNECTIONS = 150
-"""Maximum number of connections of all clients; each is an open file."""
+MAX_HEAD_BYTES = 64 * 1024
+"""The maximum size of the target and the headers of a request. Prometheus sends less than 1 kB."""
 
-MAX_SHARE = 2 / 3
-"""The share of the connections that one client may have; all clients of a Unix socket are one."""
+MAX_HEADERS = 100
+"""The maximum number of headers of a request. A browser behind proxies sends about thirty."""
+
+MAX_PIPELINED = 16
+"""The maximum number of requests that wait behind an unanswered request. No known client pipelines requests."""
+
+MAX_UNREAD = 16
+"""The maximum number of large responses that wait for their clients to read them. Each can have megabytes."""
+
+LINGER_SECONDS = 1.0
+"""How long the rest of a refused request is read and discarded.
+
+If the connection were closed at once, the client would get a reset instead of the response.
+"""
+
+_INVALID = text(HTTPStatus.BAD_REQUEST, "not a valid HTTP request")
+
+_TOO_LARGE = text(
+    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
+    f"request must have at most {MAX_HEADERS} headers and {MAX_HEAD_BYTES // 1024} KiB before its body",
+)
 
 _log = logs.get_logger(__name__)
 
 
-class Connection(typing.Protocol):
-    """A connection of a client: the ``host`` of the client, when it began, and whether no response is being made."""
-
-    @property
-    def host(self) -> str: ...
-
-    @property
-    def began(self) -> float: ...
-
-    @property
-    def is_idle(self) -> bool: ...
-
-
-C = TypeVar("C", bound=Connection)
-
-
-def find_surplus(connections: Collection[C], new: C, limit: int = MAX_CONNECTIONS) -> C | None:
-    """Choose the connection to close when ``new`` is one too many; None if there is room.
-
-    It is the oldest idle connection of the client of ``new``, if that client has more than its share, or else of the
-    client with the most connections; ``new`` itself if none of them is idle.
-    """
-    by_host = Counter(connection.host for connection in connections)
-    has_share = by_host[new.host] <= limit * MAX_SHARE
-    if len(connections) <= limit and has_share:
-        return None
-    host = by_host.most_common(1)[0][0] if has_share else new.host
-    idle = [each for each in connections if each.host == host and each.is_idle and each is not new]
-    return min(idle, key=lambda connection: connection.began, default=new)
-
-
-# The limits of one connection.
-
-
-MAX_HEAD_BYTES = 64 * 1024
-"""Maximum size of the target and the headers of a request; Prometheus sends less than 1 kB."""
-
-MAX_HEADERS = 100
-"""Maximum number of headers of a request; a browser behind proxies sends about thirty."""
-
-MAX_PIPELINED = 16
-"""Maximum number of requests that wait for the responses before them; no known client sends any."""
-
-MAX_UNREAD = 16
-"""Maximum number of large responses that wait for their clients to read them; each can have megabytes."""
-
-LINGER_SECONDS = 1.0
-"""How long a refused request is read and discarded: after a close at once, the client would not see the response."""
-
-
 class _RefusedRequest(Exception):
-    """A request that is refused while the parser reads it. httptools reports it as an error of its own."""
+    """Raised in a callback of the parser to stop parsing. uvicorn then calls ``send_400_response``."""
 
 
 class _ResponseTransport:
-    """The transport of one response: sends the headers with the first part of the body, in one packet."""
+    """The transport of one response. It sends the headers and the first part of the body in one packet."""
 
     def __init__(self, transport: asyncio.Transport) -> None:
         self._transport = transport
-        self._head: bytes | None = None
-        self.close, self.is_closing = transport.close, transport.is_closing
+        self._held_back: bytes | None = None
+        self.close = transport.close
+        self.is_closing = transport.is_closing
 
     def write(self, data: bytes) -> None:
-        """Hold back the first data, which are the headers, and send all others."""
-        if self._head is None:
-            self._head = data
+        """Hold back the data of the first call, which are the headers, until the second call."""
+        if self._held_back is None:
+            self._held_back = data
         else:
-            self._transport.writelines((self._head, data))
-            self._head = b""
+            self._transport.writelines((self._held_back, data))
+            self._held_back = b""
 
 
 class Protocol(HttpToolsProtocol):
-    """uvicorn's protocol with limits of the size of a request's head, of times, and of the numbers of connections."""
+    """One connection of a client. A subclass can change the three limits below."""
 
     header_seconds = 10.0
-    """How long a client may take to send the headers of a request, from when it connects or sends the first byte."""
+    """How long a client may take to send the head of a request, after it connects or sends the first byte."""
 
     write_seconds = 60.0
-    """How long a client may take to read a response, but for the last 64 KiB."""
+    """How long a client may take to read a response, except for the last 64 KiB."""
 
     max_connections = MAX_CONNECTIONS
 
     host = ""
-    """The address of the client; empty for a Unix socket."""
+    """The IP address of the client. It is empty for a Unix socket."""
 
     began = 0.0
+    """When the connection was accepted, by the clock of the event loop."""
+
     _socket: socket.socket
-    _is_current: Callable[[], bool]
-    _timer: asyncio.TimerHandle | None = None
+    _has_current_tls: Callable[[], bool]
+    _read_timer: asyncio.TimerHandle | None = None
+    """Aborts the connection if a head takes too long, or when the time for lingering is over."""
     _write_timer: asyncio.TimerHandle | None = None
-    _refusal: Response | None = text(HTTPStatus.BAD_REQUEST, "not a valid HTTP request")
-    _is_refused = False
-    _awaits_head = True
-    _received = 0
+    """Aborts the connection if the client reads its response too slowly."""
+    _refusal: Response | None = _INVALID
+    """The response to send if parsing stops. With None, the connection is closed without a response."""
+    _is_discarding_input = False
+    _is_awaiting_head = True
+    _received_bytes = 0
+    """The bytes received since the current head began, or since the previous head ended."""
     _head_bytes = 0
+    """The bytes of the current head that the parser has passed to its callbacks."""
 
-    def begin(self, client: socket.socket, host: str, is_current: Callable[[], bool]) -> None:
-        """Count an accepted connection, whose TLS handshake may follow.
+    def begin(self, client: socket.socket, host: str, has_current_tls: Callable[[], bool]) -> None:
+        """Count a connection that was just accepted, before its TLS handshake. Close one if there are too many.
 
-        The connection ends after the next response if ``is_current`` returns False: the TLS settings have changed.
+        ``has_current_tls`` returns False once the TLS settings have changed. The connection then ends after its next
+        response.
         """
-        self._socket, self.host, self._is_current = client, host, is_current
+        self._socket = client
+        self._has_current_tls = has_current_tls
+        self.host = host
         self.began = self.loop.time()
-        self.app_state["closed"] = self.loop.create_future()  # The application finds it in the scope of each request.
+        self.app_state["closed"] = self.loop.create_future()  # This becomes Request.closed.
         self.connections.add(self)
-        surplus = find_surplus(cast(Collection[Protocol], self.connections), self, self.max_connections)
+        surplus = find_surplus(self._all_connections, self, self.max_connections)
         if surplus:
             surplus.end()
 
     def end(self) -> None:
-        """End the connection at once; it no longer counts."""
+        """Close the connection at once, and stop counting it."""
         self.connections.discard(self)
         if self.transport:
             self.transport.abort()
-        else:
-            with contextlib.suppress(OSError):  # The client has ended it.
+        else:  # The handshake is still going on.
+            with contextlib.suppress(OSError):  # The client has already closed the connection.
                 self._socket.shutdown(socket.SHUT_RDWR)
 
-    def shutdown(self) -> None:
-        """End the connection after the running response; uvicorn calls it at its stop."""
-        # An orderly end of TLS would wait for the client.
-        if not self.transport or (self.is_idle and not self.transport.get_write_buffer_size()):
-            self.end()
-        else:
-            super().shutdown()
+    @property
+    def is_idle(self) -> bool:
+        """Whether no request is waiting for its response."""
+        return self.cycle is None or self.cycle.response_complete
+
+    @property
+    def write_deadline(self) -> float:
+        """When the client must have read its response, or 0 if no response waits for the client."""
+        if self._write_timer is None:
+            return 0.0
+        return self._write_timer.when()
+
+    @property
+    def _all_connections(self) -> Collection[Protocol]:
+        return cast("Collection[Protocol]", self.connections)
+
+    # Called by the event loop.
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # the signature of uvicorn
-        # uvicorn's own method asks the system for both addresses. After each such call, the event loop waits for its
-        # turn among the threads that compute, and a crowd of short connections would delay the others.
-        self.transport, self.flow, self.client = transport, FlowControl(transport), (self.host, 0)
-        self._abort_in(self.header_seconds)
-        connection = transport.get_extra_info("ssl_object")
-        if connection and not is_allowed(connection):
-            self._is_refused = True  # A request that arrived with the end of the handshake must not be read.
+        # uvicorn's own method asks the system for the addresses of both ends. After each such call, the event loop must
+        # wait for the interpreter lock, so many short connections would delay all other clients.
+        self.transport = transport
+        self.flow = FlowControl(transport)
+        self.client = (self.host, 0)
+        self._start_read_timer(self.header_seconds)
+        tls_connection = transport.get_extra_info("ssl_object")
+        if tls_connection and not has_allowed_name(tls_connection):
+            self._is_discarding_input = True  # A request may have arrived together with the end of the handshake.
             transport.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._stop_timer()
+        self._stop_read_timer()
         self._stop_write_timer()
         self.app_state["closed"].set_result(None)
         super().connection_lost(exc)
 
-    @property
-    def is_idle(self) -> bool:
-        """Whether no response is being made."""
-        return self.cycle is None or self.cycle.response_complete
-
-    @property
-    def unread_until(self) -> float:
-        """When the client must have read the response; 0 if no response waits for the client."""
-        return self._write_timer.when() if self._write_timer else 0.0
-
     def data_received(self, data: bytes) -> None:
-        if self._is_refused:
+        if self._is_discarding_input:
             return
-        # Bytes that complete no header, or that begin no request, reach no callback of the parser. The callbacks do not
-        # count the separators of a head, for which twice the limit leaves room.
-        if self._awaits_head and self._received > 2 * MAX_HEAD_BYTES:
+        # The parser's callbacks see neither an unfinished header nor empty lines before a request, so the raw bytes are
+        # limited here. The limit is doubled to leave room for separators, which the callbacks do not count.
+        if self._is_awaiting_head and self._received_bytes > 2 * MAX_HEAD_BYTES:
             self._refusal = _TOO_LARGE
-            self.send_400_response("")
+            self._send_refusal()
             return
-        if self._awaits_head and self._timer is None:
-            self._abort_in(self.header_seconds)
-        self._received += len(data)
+        if self._is_awaiting_head and self._read_timer is None:
+            self._start_read_timer(self.header_seconds)
+        self._received_bytes += len(data)
         super().data_received(data)
 
-    def on_message_begin(self) -> None:
-        super().on_message_begin()
-        self._received = self._head_bytes = 0
-        self._abort_in(self.header_seconds)
-
-    def on_url(self, url: bytes) -> None:
-        self._count(len(url))
-        super().on_url(url)
-
-    def on_header(self, name: bytes, value: bytes) -> None:
-        self._count(len(name) + len(value))
-        if len(self.headers) >= MAX_HEADERS:
-            self._refuse(_TOO_LARGE)
-        super().on_header(name, value)
-
-    def on_headers_complete(self) -> None:
-        self._stop_timer()
-        self._awaits_head, self._received = False, 0
-        self.expect_100_continue = False  # No response needs a body.
-        super().on_headers_complete()
-        if self.scope["method"] != "HEAD":  # uvicorn would write only the headers.
-            self.cycle.transport = cast(asyncio.Transport, _ResponseTransport(self.transport))
-        if not self._is_current():
-            self.cycle.keep_alive = False
-        if len(self.pipeline) > MAX_PIPELINED:
-            self._refuse(None)
-
-    def on_body(self, _: bytes) -> None:
-        """Discard the body. uvicorn would keep it, stop reading, and so miss that the client leaves."""
-
-    def on_message_complete(self) -> None:
-        self._awaits_head = True
-        super().on_message_complete()
-
-    def on_response_complete(self) -> None:
-        super().on_response_complete()
-        if self.is_idle and not self._awaits_head:
-            # No response needs a body, and the rest of this one may never end.
-            self._is_refused = True
-            self._abort_in(LINGER_SECONDS)
-
     def pause_writing(self) -> None:
+        """Start the time for the client to read. If too many responses are unread, drop the oldest."""
         super().pause_writing()
         self._stop_write_timer()
         self._write_timer = self.loop.call_later(self.write_seconds, self.transport.abort)
-        unread = [each for each in cast(Collection[Protocol], self.connections) if each.unread_until]
+        unread = [connection for connection in self._all_connections if connection.write_deadline]
         if len(unread) > MAX_UNREAD:
-            oldest = min(unread, key=lambda each: each.unread_until)
-            oldest._stop_write_timer()  # It is aborted only later, and must not count until then.
+            oldest = min(unread, key=lambda connection: connection.write_deadline)
+            oldest._stop_write_timer()  # The abort takes effect later, and the response must not count until then.
             oldest.transport.abort()
 
     def resume_writing(self) -> None:
         self._stop_write_timer()
         super().resume_writing()
 
+    # Called by the parser.
+
+    def on_message_begin(self) -> None:
+        super().on_message_begin()
+        self._received_bytes = 0
+        self._head_bytes = 0
+        self._start_read_timer(self.header_seconds)
+
+    def on_url(self, url: bytes) -> None:
+        self._count_head_bytes(len(url))
+        super().on_url(url)
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        self._count_head_bytes(len(name) + len(value))
+        if len(self.headers) >= MAX_HEADERS:
+            self._stop_parser(_TOO_LARGE)
+        super().on_header(name, value)
+
+    def on_headers_complete(self) -> None:
+        self._stop_read_timer()
+        self._is_awaiting_head = False
+        self._received_bytes = 0
+        self.expect_100_continue = False  # No handler reads the body of a request.
+        super().on_headers_complete()
+        if self.scope["method"] != "HEAD":  # For HEAD, uvicorn writes only the headers, which must not be held back.
+            self.cycle.transport = cast(asyncio.Transport, _ResponseTransport(self.transport))
+        if not self._has_current_tls():
+            self.cycle.keep_alive = False
+        if len(self.pipeline) > MAX_PIPELINED:
+            self._stop_parser(None)
+
+    def on_body(self, _: bytes) -> None:
+        """Discard the body. uvicorn would buffer it and stop reading, and so not notice when the client leaves."""
+
+    def on_message_complete(self) -> None:
+        self._is_awaiting_head = True
+        super().on_message_complete()
+
+    # Called by uvicorn.
+
+    def on_response_complete(self) -> None:
+        super().on_response_complete()
+        if self.is_idle and not self._is_awaiting_head:
+            # The client is still sending the body of its request, which may never end.
+            self._is_discarding_input = True
+            self._start_read_timer(LINGER_SECONDS)
+
     def timeout_keep_alive_handler(self) -> None:
-        """End an idle connection, also if the client has not read the last response."""
+        """Close an idle connection, even if the client has not read the last response."""
         self.transport.abort()
 
     def send_400_response(self, _: str) -> None:
-        """Send the response to a refused request, and close the connection once the client had time to read it."""
+        """Refuse the request that could not be parsed. uvicorn calls this while it handles the parser's exception."""
         _log_bug_in_callback(sys.exception())
-        self._is_refused = True
-        is_responding = self.cycle is not None and not self.cycle.response_complete
-        if self._refusal is None or is_responding:  # A response must not come before those of earlier requests.
+        self._send_refusal()
+
+    def shutdown(self) -> None:
+        """Close the connection after the current response, because the server stops."""
+        if not self.transport or (self.is_idle and not self.transport.get_write_buffer_size()):
+            self.end()  # An orderly end of TLS would wait for the client.
+        else:
+            super().shutdown()
+
+    # Refusals and timers.
+
+    def _count_head_bytes(self, size: int) -> None:
+        self._head_bytes += size
+        if self._head_bytes > MAX_HEAD_BYTES:
+            self._stop_parser(_TOO_LARGE)
+
+    def _stop_parser(self, refusal: Response | None) -> None:
+        """Raise an exception that stops the parser. The connection then ends with ``refusal``, if there is one."""
+        self._refusal = refusal
+        raise _RefusedRequest
+
+    def _send_refusal(self) -> None:
+        """Send the response to a refused request, and close the connection once the client had time to read it."""
+        self._is_discarding_input = True
+        # The refusal must not overtake the response to an earlier request.
+        if self._refusal is None or not self.is_idle:
             self.transport.abort()
             return
         self.transport.write(serialize_last(self._refusal))
         if self.transport.can_write_eof():  # TLS has no half-closed connections.
             self.transport.write_eof()
-        self._abort_in(LINGER_SECONDS)
+        self._start_read_timer(LINGER_SECONDS)
 
-    def _count(self, size: int) -> None:
-        self._head_bytes += size
-        if self._head_bytes > MAX_HEAD_BYTES:
-            self._refuse(_TOO_LARGE)
+    def _start_read_timer(self, seconds: float) -> None:
+        self._stop_read_timer()
+        self._read_timer = self.loop.call_later(seconds, self.transport.abort)
 
-    def _refuse(self, refusal: Response | None) -> None:
-        """Stop the parser; the connection ends with this response, if there is one."""
-        self._refusal = refusal
-        raise _RefusedRequest
-
-    def _abort_in(self, seconds: float) -> None:
-        self._stop_timer()
-        self._timer = self.loop.call_later(seconds, self.transport.abort)
-
-    def _stop_timer(self) -> None:
-        if self._timer:
-            self._timer.cancel()
-            self._timer = None
+    def _stop_read_timer(self) -> None:
+        if self._read_timer:
+            self._read_timer.cancel()
+            self._read_timer = None
 
     def _stop_write_timer(self) -> None:
         if self._write_timer:
             self._write_timer.cancel()
             self._write_timer = None
+
+
+def limited_protocol(connections: int) -> type[Protocol]:
+    """Return a subclass of ``Protocol`` that allows this number of connections."""
+
+    class LimitedProtocol(Protocol):
+        max_connections = connections
+
+    return LimitedProtocol
 
 
 def _log_bug_in_callback(parser_error: BaseException | None) -> None:
@@ -302,14 +316,3 @@ def _log_bug_in_callback(parser_error: BaseException | None) -> None:
     frames = stacks.list_frames(error)
     if frames and frames[0].is_in_exporter:
         _log.internal_error(error, during="parsing of a request")
-
-
-def limited_protocol(connections: int) -> type[Protocol]:
-    """Return the protocol with another maximum number of connections."""
-    return type("LimitedProtocol", (Protocol,), {"max_connections": connections})
-
-
-_TOO_LARGE = text(
-    HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
-    f"request must have at most {MAX_HEADERS} headers and {MAX_HEAD_BYTES // 1024} KiB before its body",
-)

@@ -1,4 +1,4 @@
-"""The HTTP server, and the signals that stop it or reload the configuration."""
+"""Runs uvicorn, and handles the signals that stop it or reload the configuration."""
 
 from __future__ import annotations
 
@@ -6,61 +6,58 @@ import asyncio
 import contextlib
 import signal
 import socket
-import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from functools import partial
 
 import uvicorn
 import uvloop
 
-from nomad_exporter.server.http import Application
+from nomad_exporter.server.accept import GetContext, accept
+from nomad_exporter.server.asgi import Application
 from nomad_exporter.server.protocol import Protocol
 from nomad_exporter.server.tasks import start_task
-from nomad_exporter.server.tls import CLIENT
 
 GRACE_SECONDS = 1
 """How long running responses may take after a stop was requested."""
 
 THREADS = 5
-"""One for each lane: scrapes, pages, passwords, and verdicts at both kinds of addresses."""
-
-GetContext = Callable[[], ssl.SSLContext | None]
-"""Returns the TLS context of new connections; None for plain HTTP."""
+"""One thread for each lane: scrapes, pages, passwords, verdicts, and verdicts at the address for probes."""
 
 CallSoon = Callable[[Callable[[], object]], object]
-"""Runs a function on the event loop of the server; safe for threads."""
+"""Runs a function on the event loop of the server. Safe for threads."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listener:
-    """Listening sockets, the ASGI application that responds there, and the limits and the TLS of its connections."""
+    """Listening sockets, and how their connections are served."""
 
     sockets: Sequence[socket.socket]
     application: Application
     protocol: type[Protocol] = Protocol
+    """The class that serves each connection, and defines the limits."""
     get_context: GetContext = lambda: None
 
 
 class _Server(uvicorn.Server):
-    """uvicorn's server without its signal handlers, and with our acceptance of connections."""
+    """uvicorn's server, except that ``accept`` accepts its connections and ``serve`` handles the signals."""
 
     def __init__(self, listener: Listener, stopping: asyncio.Event) -> None:
         super().__init__(_uvicorn_config(listener.application, listener.protocol))
-        self.listener, self._stopping = listener, stopping
+        self._listener = listener
+        self._stopping = stopping
         self._accepting: list[asyncio.Task[None]] = []
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
-        self.servers = []  # uvicorn would close them.
-        self._accepting = [
-            start_task(accept(each, self._new_protocol, self.listener.get_context), "accept") for each in sockets or ()
-        ]
+        self.servers = []  # uvicorn's shutdown expects this list of the event loop's servers.
+        for listening in sockets or ():
+            work = accept(listening, self._new_protocol, self._listener.get_context)
+            self._accepting.append(start_task(work, "accept"))
         self.started = True
 
     async def main_loop(self) -> None:
-        # uvicorn's own loop wakes ten times a second, to look for a stop and to renew the header Date.
+        # uvicorn's own loop would wake ten times a second, to check for a stop and to update the Date header.
         await self._stopping.wait()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
@@ -70,16 +67,16 @@ class _Server(uvicorn.Server):
         await super().shutdown(sockets)
 
     def _new_protocol(self) -> Protocol:
-        return self.listener.protocol(self.config, self.server_state, {}, asyncio.get_running_loop())
+        return self._listener.protocol(self.config, self.server_state, {}, asyncio.get_running_loop())
 
-    # uvicorn raises a captured signal again after its shutdown, which would kill the process.
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:
+        # Capture none. uvicorn would raise a captured signal again after its shutdown, which kills the process.
         yield
 
 
 def _uvicorn_config(application: Application, protocol: type[Protocol]) -> uvicorn.Config:
-    """Return the settings of uvicorn: no header of its own, and no logs."""
+    """Return the settings of uvicorn, with which it adds no headers and sets up no logging."""
     return uvicorn.Config(
         application,
         http=protocol,
@@ -99,90 +96,31 @@ def serve(
 ) -> None:
     """Serve until SIGTERM or SIGINT.
 
-    Call ``on_start`` once the threads of the server exist, and ``on_hangup`` at each SIGHUP, also at one that arrived
-    while the signal was blocked. Both run on the event loop.
+    Call ``on_start`` as soon as the threads of the server exist. Call ``on_hangup`` for each SIGHUP, including one that
+    arrived earlier while the signal was blocked. Both functions run on the event loop.
     """
 
     async def run() -> None:
-        loop, stopping = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        stopping = asyncio.Event()
         await _start_threads()
         on_start(loop.call_soon_threadsafe)
         loop.add_signal_handler(signal.SIGTERM, stopping.set)
         loop.add_signal_handler(signal.SIGINT, stopping.set)
         loop.add_signal_handler(signal.SIGHUP, on_hangup)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGHUP})
-        await asyncio.gather(*(_Server(each, stopping).serve(list(each.sockets)) for each in listeners))
+        servers = [_Server(listener, stopping).serve(list(listener.sockets)) for listener in listeners]
+        await asyncio.gather(*servers)
 
     uvloop.run(run())
 
 
 async def _start_threads() -> None:
-    """Start the threads for responses that take long, before polls can use up the threads of the system."""
-    loop, together = asyncio.get_running_loop(), threading.Barrier(THREADS)
+    """Start the threads of the lanes now, because polls may later use up the threads that the system allows."""
+    loop = asyncio.get_running_loop()
     loop.set_default_executor(ThreadPoolExecutor(THREADS, "serve"))
-    with contextlib.suppress(RuntimeError):  # No more threads already, or BrokenBarrierError: fewer have to do.
-        await asyncio.gather(*(loop.run_in_executor(None, together.wait, 1.0) for _ in range(THREADS)))
-
-
-# Accepting connections.
-
-# The event loop's own server would keep the TLS context of its start, and would count no connection before the end of
-# its handshake: clients could take all files by handshakes that never end.
-
-
-PAUSE_SECONDS = 0.1
-"""How long to wait if no connection can be accepted, as no file is free."""
-
-MAX_AT_ONCE = 32
-"""How many connections are accepted in one round of the event loop."""
-
-
-async def accept(listening: socket.socket, new_protocol: Callable[[], Protocol], get_context: GetContext) -> None:
-    """Accept the connections of a socket until the task is cancelled."""
-    loop = asyncio.get_running_loop()
-    listening.setblocking(False)
-    tasks: set[asyncio.Task[None]] = set()  # The event loop itself keeps no reference to a task.
-    while True:
-        try:
-            accepted = [await loop.sock_accept(listening), *_accept_others(listening)]
-        except OSError:
-            await asyncio.sleep(PAUSE_SECONDS)
-            continue
-        for client, address in accepted:
-            context, protocol = get_context(), new_protocol()
-            host = str(address[0]) if isinstance(address, tuple) else ""
-            protocol.begin(client, host, partial(_is_current, get_context, context))
-            task = start_task(_connect(client, protocol, context), "connection")
-            tasks.add(task)
-            task.add_done_callback(tasks.discard)
-
-
-def _accept_others(listening: socket.socket) -> Iterator[tuple[socket.socket, object]]:
-    """Accept the connections that wait already, up to a limit."""
-    # In each of its rounds, the event loop waits for its turn among the threads that compute.
-    with contextlib.suppress(OSError):
-        for _ in range(MAX_AT_ONCE - 1):
-            client, address = listening.accept()
-            client.setblocking(False)
-            yield client, address
-
-
-def _is_current(get_context: GetContext, context: ssl.SSLContext | None) -> bool:
-    return get_context() is context
-
-
-async def _connect(client: socket.socket, protocol: Protocol, context: ssl.SSLContext | None) -> None:
-    """Connect a client with its protocol, after the TLS handshake if there is a ``context``."""
-    CLIENT.set(protocol.host)
-    loop = asyncio.get_running_loop()
-    timeouts = (
-        {"ssl_handshake_timeout": protocol.header_seconds, "ssl_shutdown_timeout": protocol.write_seconds}
-        if context
-        else {}
-    )
-    try:
-        with contextlib.suppress(OSError):  # The handshake failed.
-            await loop.connect_accepted_socket(lambda: protocol, client, ssl=context, **timeouts)
-    finally:
-        if not protocol.transport:
-            protocol.connections.discard(protocol)
+    # The pool starts a thread only if none is idle, so each call waits until all calls have a thread.
+    barrier = threading.Barrier(THREADS)
+    # If the system refuses a thread, or the barrier times out, serve with fewer threads.
+    with contextlib.suppress(RuntimeError):
+        await asyncio.gather(*(loop.run_in_executor(None, barrier.wait, 1.0) for _ in range(THREADS)))

@@ -5,7 +5,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from nomad_exporter.server.http import Request, Response, request_response
+from nomad_exporter.server.asgi import request_response
+from nomad_exporter.server.http import Request, Response
 from nomad_exporter.server.listen import Listen, listen
 from nomad_exporter.server.uvicorn import Listener, serve
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
-from nomad_exporter.base import credential_files, durations, logs, repeats
+from nomad_exporter.base import credential_files, durations, log_queue, repeats
 from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
@@ -17,7 +17,7 @@ from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, s
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.schedule import timetable
-from nomad_exporter.server import protocol
+from nomad_exporter.server import connection_limit, protocol
 from nomad_exporter.web import routes
 
 
@@ -113,12 +113,12 @@ LIMITS = (
     ),
     Limit(
         "connections of all clients",
-        str(protocol.MAX_CONNECTIONS),
+        str(connection_limit.MAX_CONNECTIONS),
         "the oldest idle connection of the client with the most connections is closed",
     ),
     Limit(
         "connections of one client",
-        str(round(protocol.MAX_CONNECTIONS * protocol.MAX_SHARE)),
+        str(round(connection_limit.MAX_CONNECTIONS * connection_limit.MAX_SHARE)),
         "the oldest idle connection of this client is closed",
     ),
     Limit(
@@ -178,7 +178,7 @@ LIMITS = (
     ),
     Limit(
         "log lines that wait to be written",
-        f"{logs.MAX_LINES:,}",
+        f"{log_queue.MAX_LINES:,}",
         "the line is dropped, and counted by `nomad_exporter_log_lines_dropped_total`",
     ),
 )

@@ -6,13 +6,8 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
-from nomad_exporter.base.credential_files import (
-    CredentialError,
-    Fingerprint,
-    fingerprint,
-    load_ca_file,
-    load_key_pair,
-)
+from nomad_exporter.base.credential_files import CredentialError, load_ca_file, load_key_pair
+from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
 from nomad_exporter.nomad.agent import Tls
 
 

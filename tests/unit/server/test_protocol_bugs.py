@@ -14,7 +14,7 @@ from tests.support.schedules import recorded_log
 
 
 class BrokenProtocol(Protocol):
-    _count = None
+    _count_head_bytes = None
 
 
 def logged_errors(protocol_class: type[Protocol], request: bytes) -> list[str]:

@@ -20,7 +20,8 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import SOURCES
 from nomad_exporter.schedule.chores import Chore
-from nomad_exporter.server.http import Message, Request, request_response, text
+from nomad_exporter.server.asgi import Message, request_response
+from nomad_exporter.server.http import Request, text
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web import routes
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, responder

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from nomad_exporter.server.protocol import find_surplus
+from nomad_exporter.server.connection_limit import find_surplus
 
 
 @dataclass(frozen=True)
