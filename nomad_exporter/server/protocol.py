@@ -221,7 +221,9 @@ class Protocol(HttpToolsProtocol):
         if self.scope["method"] != "HEAD":  # For HEAD, uvicorn writes only the headers, which must not be held back.
             self.cycle.transport = cast(asyncio.Transport, _ResponseTransport(self.transport))
         if not self._has_current_tls():
-            self.cycle.keep_alive = False
+            # uvicorn closes the connection after a response with this header. If only keep_alive were cleared, older
+            # versions would not tell the client, which would send its next request into a closed connection.
+            self.cycle.default_headers = [*self.cycle.default_headers, (b"connection", b"close")]
         if len(self.pipeline) > MAX_PIPELINED:
             self._stop_parser(None)
 
