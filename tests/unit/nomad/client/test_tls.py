@@ -57,7 +57,8 @@ def test_ca_file_is_trusted(ca_file: Path, server_context: ServerContext) -> Non
 
 def test_common_name_is_not_checked(tmp_path: Path, ca: trustme.CA, ca_file: Path) -> None:
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    ca.issue_cert(common_name="nomad.example.org").configure_cert(server)
+    # OpenSSL falls back to the common name only if no alternative name is a DNS name.
+    ca.issue_cert("admin@example.org", common_name="nomad.example.org").configure_cert(server)
     client = context(Tls(ca_file=ca_file))
 
     with pytest.raises(ssl.SSLCertVerificationError, match="Hostname mismatch"):
