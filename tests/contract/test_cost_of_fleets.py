@@ -19,6 +19,7 @@ from nomad_exporter.changes.differences import find_differences
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.lines import line_fields
 from nomad_exporter.cli.check import reports
+from nomad_exporter.cli.check.result import format_json
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -123,7 +124,7 @@ def open_page(target: str, fleet: Fleet, **headers: str) -> None:
 
 
 def check(question: str, fleet: Fleet) -> None:
-    reports.format_json(question, reports.check(question, fleet.snapshots, (), NOW, THRESHOLDS))
+    format_json(question, reports.check(question, fleet.snapshots, (), NOW, THRESHOLDS))
 
 
 def check_named_agents(fleet: Fleet) -> None:

@@ -17,7 +17,8 @@ from msgspec import structs
 
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import QUESTIONS
-from nomad_exporter.cli.check.reports import Result, check, format_json
+from nomad_exporter.cli.check.reports import check
+from nomad_exporter.cli.check.result import Result, format_json
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES

@@ -1,4 +1,4 @@
-"""What the polls of a check may use, and how long an agent must have had before a timeout counts against it."""
+"""The time, threads and open files that the polls of a check may use."""
 
 from __future__ import annotations
 
@@ -9,14 +9,21 @@ from dataclasses import dataclass
 
 from nomad_exporter.app.open_files import FILES_PER_AGENT, files_for_polls
 
+RESERVED_SECONDS = 0.2
+"""The part of the timeout that is kept for the evaluation, the output, and a thread that ends a little late."""
+
 FAIR_SHARE = 0.5
-"""The part of the polling time that an agent must have had."""
+"""The share of the polling time that an agent must have had before a timeout counts against the agent."""
 
 MAX_FAIR_SECONDS = 2.0
-"""The time that is enough in any check. Without this limit, no timeout would be long enough for a large fleet."""
+"""An agent that had this many seconds always had a fair time.
+
+In a large fleet each poll gets only a fraction of the polling time. Without this limit, no ``--timeout`` would be long
+enough for such a fleet.
+"""
 
 FILES_PER_THREAD = 2
-"""How many files a poll has open at the same time: a TLS handshake needs a duplicate of the socket."""
+"""How many files a poll has open at the same time. A TLS handshake needs a duplicate of the socket."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +41,15 @@ class Budget:
 
 
 UNLIMITED = Budget()
+
+
+def polling_seconds(timeout: float, elapsed: float) -> float:
+    """Return how much of ``timeout`` is left for polling after a start-up of ``elapsed`` seconds.
+
+    However slow the start-up was, the polls get at least half of the timeout.
+    """
+    seconds = max(timeout - elapsed - RESERVED_SECONDS, timeout / 2)
+    return max(0.01, round(seconds, 2))
 
 
 def plan_budget(seconds: float, agents: int, file_limit: int) -> Budget:

@@ -1,4 +1,4 @@
-"""The agents of a check: those that are listed, and those that discovery finds before each attempt."""
+"""The agents of a check: the listed agents, and the agents that discovery finds before each attempt."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from nomad_exporter.verdicts.report import Report, build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict
 
 DISCOVERY_SHARE = 0.5
-"""The part of an attempt that discovery may take; the polls have the rest."""
+"""The share of an attempt's time that discovery may take. The polls get the rest."""
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 """A name that needs no escaping in a filter."""
@@ -36,16 +36,21 @@ _START_THE_CLIENT = "Check the client's machine and process (systemctl status no
 
 
 class Search:
-    """The ``agents`` that a ``question`` about the agents with these ``names`` needs, after the newest ``run``."""
+    """Finds the agents that are needed to answer a ``question`` about the agents with these ``names``.
+
+    ``agents`` holds the ``listed`` agents, and the agents that the newest ``run`` has discovered from the ``seeds``.
+    """
 
     def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
         self.agents = listed
         self._listed = listed
+        # For discovery, every other question is like ``ready``: it depends on no agent but the selected agents.
         self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
         self._names = names
         self._seeds = tuple(seeds)
-        self._discoveries: Sequence[Discovery] = [with_seeds(None, own) for own in by_cluster(self._seeds).values()]
+        self._discoveries = [with_seeds(None, cluster_seeds) for cluster_seeds in by_cluster(self._seeds).values()]
         self._distinct = self._discoveries
+        """The discoveries without the agents that would be polled twice."""
 
     def run(self, seconds: float, warn: Warn) -> float:
         """Discover all clusters at the same time, and return how many of ``seconds`` are left."""
@@ -64,20 +69,23 @@ class Search:
             self._discover_for_quorum(context)
         else:
             self._discover(self._seeds, context)
-        return round(seconds - min(now().since(began), seconds * DISCOVERY_SHARE), 2)
+        seconds_used = min(now().since(began), seconds * DISCOVERY_SHARE)
+        return round(seconds - seconds_used, 2)
 
     def _discover_for_quorum(self, context: RoundContext) -> None:
         """Discover the servers, and no more clients than it takes to find the named agents."""
         self._discover([replace(seed, servers_only=True) for seed in self._seeds], context)
         unknown = self._unknown_names()
-        # Without a name, the answer is about the only agent, or else about the cluster.
+        # Without a name, the answer is about the cluster, unless there is only one agent. The clients decide that.
         may_be_only_agent = not self._names and len(self.agents) == 1
         if self._has_failed() or not (unknown or may_be_only_agent):
             return
+        # A filter by name spares the servers the whole list of nodes.
         if len(unknown) == 1 and _PLAIN_NAME.fullmatch(unknown[0]):
             name = self._without_region(unknown[0])
             self._discover([replace(seed, only_node_name=name) for seed in self._seeds], context)
-        # The name may include a part of an ID. An unknown name is answered with the known ones.
+        # Read the whole list after all. The filter misses an agent whose name includes a part of its ID, and the error
+        # about an unknown name lists the known names.
         if (may_be_only_agent or self._unknown_names()) and not self._has_failed():
             self._discover(self._seeds, context)
 
@@ -86,7 +94,9 @@ class Search:
 
         def refresh_cluster(before: Discovery) -> Discovery:
             own_seeds = seeds_by_cluster[before.cluster]
-            discovery = before if before.seeds == own_seeds else with_seeds(before, own_seeds)
+            discovery = before
+            if before.seeds != own_seeds:
+                discovery = with_seeds(before, own_seeds)
             listed = [agent for agent in self._listed if agent.cluster == before.cluster]
             return refresh(discovery, replace(context, listed=listed))
 
@@ -99,7 +109,8 @@ class Search:
         """Return the name of an agent without the region that a cluster of several regions appends."""
         for discovery in self._discoveries:
             for region in discovery.regions:
-                name = name.removesuffix(discovery.agent_name("", region))
+                suffix = discovery.agent_name("", region)
+                name = name.removesuffix(suffix)
         return name
 
     def _unknown_names(self) -> list[str]:
@@ -109,33 +120,42 @@ class Search:
         return any(discovery.failure for discovery in self._discoveries)
 
     def find_gap(self) -> Report | None:
-        """Return the report if the question is about agents that were not discovered."""
+        """Return a report if the question depends on agents that were not discovered, and otherwise None."""
         unknown = self._unknown_names()
         gap = None
-        # As on the paths: for the quorum, a known name may also be that of a server in a cluster that is missing.
+        # As at /health/quorum, a known name is not enough for the quorum: a server of a cluster that was not discovered
+        # may have the same name.
         if unknown or not self._names or self._question is Question.QUORUM:
             gap = find_gap(self._question, self._distinct, self._names)
         if unknown and not gap:
             gap = self._explain_unknown(unknown[0])
-        return build_gap_report(gap) if gap else None
+        if gap is None:
+            return None
+        return build_gap_report(gap)
 
     def _explain_unknown(self, name: str) -> Verdict:
-        """Return why no agent has this name, the likeliest cause first."""
+        """Return a verdict with the most likely reason why no agent has this name."""
         if any(_lists_as_down(discovery, name) for discovery in self._distinct):
             message = f"The servers list the client {name} as down, so it was not polled."
             return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, _START_THE_CLIENT)
-        if gap := find_gap(Question.READY, self._distinct, [name]):
+        gap = find_gap(Question.READY, self._distinct, [name])
+        if gap:
             return replace(gap, question=self._question)
-        message = f"No agent is called {name} (known: {list_known(dict.fromkeys(each.name for each in self.agents))})."
+        known_names = dict.fromkeys(agent.name for agent in self.agents)
+        message = f"No agent is called {name} (known: {list_known(known_names)})."
         remedy = "Check --agent, or wait for the agent to join."
         return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
     @property
     def warnings(self) -> list[str]:
-        """What is wrong with discovery although the question could be answered."""
-        has_gap = self.find_gap() is not None
-        lines = [line for each in self._distinct if not (each.failure and has_gap) for line in describe_gaps(each)]
-        exposed = [name for discovery in self._distinct for name in agents_with_exposed_credentials(discovery)]
+        """The problems of discovery that the result of the check does not already report."""
+        is_gap_reported = self.find_gap() is not None
+        lines: list[str] = []
+        exposed: list[str] = []
+        for discovery in self._distinct:
+            if not (discovery.failure and is_gap_reported):
+                lines += describe_gaps(discovery)
+            exposed += agents_with_exposed_credentials(discovery)
         if exposed:
             lines.append(
                 f"The token or password is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}"

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.budget import Budget, plan_budget
+from nomad_exporter.cli.check.budget import Budget, plan_budget, polling_seconds
 from nomad_exporter.cli.check.collect import Collector, poll_agents
 from nomad_exporter.cli.check.polls import CUT_SHORT
 from nomad_exporter.cli.check.reports import check
@@ -171,6 +171,19 @@ def test_dead_server_is_critical_beside_a_poll_that_was_cut_short() -> None:
 
 
 # The plan.
+
+
+@pytest.mark.parametrize(
+    ("timeout", "elapsed", "seconds"),
+    [
+        pytest.param(4.0, 0.15, 3.65, id="minus start and end"),
+        pytest.param(60.0, 0.2, 59.6, id="longest timeout"),
+        pytest.param(0.2, 0.15, 0.1, id="at least half"),
+        pytest.param(0.01, 5.0, 0.01, id="never zero"),
+    ],
+)
+def test_polling_takes_what_is_left_of_timeout(timeout: float, elapsed: float, seconds: float) -> None:
+    assert polling_seconds(timeout, elapsed) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(("seconds", "fair_seconds"), [(0.5, 0.25), (3.6, 1.8), (60.0, 2.0)])

@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.command import UNKNOWN, command, polling_seconds
+from nomad_exporter.cli.check.budget import polling_seconds
+from nomad_exporter.cli.check.command import UNKNOWN, command
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
@@ -151,19 +152,6 @@ def test_timeout_defaults_to_poll_timeout(
     check(*arguments)
 
     assert polled[0].seconds == polling_seconds(timeout, 0.1)
-
-
-@pytest.mark.parametrize(
-    ("timeout", "elapsed", "seconds"),
-    [
-        pytest.param(4.0, 0.15, 3.65, id="minus start and end"),
-        pytest.param(60.0, 0.2, 59.6, id="longest timeout"),
-        pytest.param(0.2, 0.15, 0.1, id="at least half"),
-        pytest.param(0.01, 5.0, 0.01, id="never zero"),
-    ],
-)
-def test_polling_takes_what_is_left_of_timeout(timeout: float, elapsed: float, seconds: float) -> None:
-    assert polling_seconds(timeout, elapsed) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,9 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.command import QUESTIONS
+from nomad_exporter.cli.check.failures import NO_TIME_REMEDY
 from nomad_exporter.cli.check.polls import NOT_POLLED
-from nomad_exporter.cli.check.reports import NO_TIME_REMEDY, check, required_sources
+from nomad_exporter.cli.check.reports import check, required_sources
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF

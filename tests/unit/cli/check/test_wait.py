@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.reports import Result, check
+from nomad_exporter.cli.check.reports import check
+from nomad_exporter.cli.check.result import Result
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.verdicts.report import CheckState

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.reports import find_failures
+from nomad_exporter.cli.check.failures import find_failures
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH
 from tests.support.answers import REFUSED, agent

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.cli.check.reports import Result, downgrade_critical, format_json
+from nomad_exporter.cli.check.result import Result, downgrade_critical, format_json
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.text_output import format_lines

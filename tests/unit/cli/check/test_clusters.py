@@ -10,7 +10,8 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.reports import Result, check, format_json
+from nomad_exporter.cli.check.reports import check
+from nomad_exporter.cli.check.result import Result, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.verdicts.reasons import VerdictReason

@@ -1,0 +1,67 @@
+"""The result of a check: its reports, its overall state, and its form as JSON."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
+from nomad_exporter.verdicts.report import CheckState, Report
+from nomad_exporter.verdicts.text_output import worst_first
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The result of a check."""
+
+    agents: Sequence[Report]
+    clusters: Sequence[Report] = ()
+    """The reports about clusters. If there are any, they decide instead of the reports about agents."""
+
+    @property
+    def reports(self) -> Sequence[Report]:
+        """The reports that decide."""
+        return self.clusters or self.agents
+
+    @property
+    def state(self) -> CheckState:
+        """The worst state of the reports that decide."""
+        return worst_first(self.reports)[0].state
+
+
+def downgrade_critical(result: Result) -> Result:
+    """Return the result with WARNING instead of CRITICAL."""
+    return Result(
+        agents=[_downgrade(report) for report in result.agents],
+        clusters=[_downgrade(report) for report in result.clusters],
+    )
+
+
+def _downgrade(report: Report) -> Report:
+    if report.state is CheckState.CRITICAL:
+        return report._replace(state=CheckState.WARNING)
+    return report
+
+
+def format_json(question: str, result: Result) -> str:
+    """Return the JSON object that the exporter serves for the same question, with the state of the check added.
+
+    A result about several agents or about clusters also lists each of them. In the list ``clusters``, ``state`` is the
+    state of the cluster, such as ``quorum_lost``. Everywhere else, ``state`` is the state of the check.
+    """
+    document = {"verdict": question, **_summarize(question, result), "state": result.state.name}
+    if result.clusters or len(result.agents) > 1:
+        document["agents"] = [{"state": report.state.name, **to_dict(report)} for report in result.agents]
+    return json.dumps(document, indent=2)
+
+
+def _summarize(question: str, result: Result) -> Mapping[str, Any]:
+    reports = worst_first(result.reports)
+    if result.clusters:
+        return {**clusters_to_dict(reports), "clusters": [to_dict(report) for report in result.clusters]}
+    if len(reports) == 1:
+        return to_dict(reports[0])
+    failing = [report for report in reports if not report.verdict.ok]
+    return summarize(question, len(reports), len(reports) - len(failing), failing)

@@ -1,0 +1,50 @@
+"""The steps of a check: find the agents, poll them and evaluate the verdicts, once or until the answer is yes."""
+
+from __future__ import annotations
+
+import time
+from functools import cache
+
+from nomad_exporter.base import clock
+from nomad_exporter.cli.check import collect, reports
+from nomad_exporter.cli.check.budget import polling_seconds
+from nomad_exporter.cli.check.result import Result
+from nomad_exporter.cli.check.search import Search
+from nomad_exporter.cli.check.selection import Selection, agents_to_poll, require_agents
+from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.verdicts.thresholds import Thresholds
+
+
+def run_check(
+    question: str, selection: Selection, thresholds: Thresholds, timeout: float, wait_seconds: float | None
+) -> Result:
+    """Return the answer to a question, and print the warnings that come up on the way.
+
+    One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
+    """
+    names = selection.names
+    attempt_seconds = polling_seconds(timeout, time.process_time())
+    sources = reports.required_sources(question, thresholds)
+    search = Search(selection.listed, selection.seeds, question, names)
+
+    @cache
+    def warn_once(warning: str) -> None:
+        print_warnings([warning])
+
+    def attempt(max_seconds: float) -> Result:
+        seconds_left = search.run(min(attempt_seconds, max_seconds), warn_once)
+        gap = search.find_gap()
+        if gap:
+            return Result([gap])
+        require_agents(names, search.agents)
+        agents = agents_to_poll(question, names, search.agents)
+        fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
+        return reports.check(question, fleet, names, clock.now(), thresholds, search.agents)
+
+    if wait_seconds is None:
+        result = attempt(max_seconds=attempt_seconds)
+    else:
+        result = wait(attempt, clock.now, time.sleep, seconds=wait_seconds)
+    print_warnings(search.warnings)
+    return result

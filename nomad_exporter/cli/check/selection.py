@@ -1,0 +1,65 @@
+"""Which agents a check is about, according to ``--agent`` and ``--cluster``, and which agents it must poll for them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+
+import click
+
+from nomad_exporter.base.text import list_known
+from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nomad.agent import Agent, shared_names
+from nomad_exporter.verdicts.reasons import Question
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """The listed agents and the seeds of the selected clusters."""
+
+    listed: Sequence[Agent]
+    seeds: Sequence[Seed]
+    names: frozenset[str]
+    """The names of the agents to report on. If there are no names, the check is about all agents."""
+
+
+def select(config: Config, names: Collection[str], clusters: Collection[str]) -> Selection:
+    """Return what the values of ``--agent`` and ``--cluster`` select. Raises UsageError for an unknown value."""
+    known_clusters = [agent.cluster for agent in config.agents] + [seed.agent.cluster for seed in config.seeds]
+    _require_known("--cluster", clusters, known_clusters)
+    listed = [agent for agent in config.agents if not clusters or agent.cluster in clusters]
+    seeds = [seed for seed in config.seeds if not clusters or seed.agent.cluster in clusters]
+    # With seeds, the names can be checked only after discovery.
+    if not seeds:
+        require_agents(names, listed)
+    if config.own_agent and not names and not clusters:
+        return Selection(listed, seeds, frozenset({config.own_agent}))
+    return Selection(listed, seeds, frozenset(names))
+
+
+def agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agent]) -> list[Agent]:
+    """Return the agents that the question is about. For the quorum, add every agent that may be a server."""
+    if question != Question.QUORUM:
+        return [agent for agent in agents if not names or agent.name in names]
+    # The question is about the only agent, even if that agent is a client and was not named.
+    if len(agents) == 1:
+        return list(agents)
+    return [agent for agent in agents if agent.name in names or not agent.is_client]
+
+
+def require_agents(names: Collection[str], agents: Sequence[Agent]) -> None:
+    """Raise UsageError unless each name belongs to exactly one of the ``agents``."""
+    _require_known("--agent", names, (agent.name for agent in agents))
+    ambiguous = shared_names(agents).intersection(names)
+    if ambiguous:
+        name = min(ambiguous)
+        clusters = list_known(agent.cluster for agent in agents if agent.name == name)
+        raise click.UsageError(f"--agent {name} requires --cluster, one of {clusters}")
+
+
+def _require_known(flag: str, values: Iterable[str], choices: Iterable[str]) -> None:
+    known = dict.fromkeys(choices)
+    for value in values:
+        if value not in known:
+            raise click.UsageError(f"{flag} must be one of {list_known(known)} (got {value!r})")
