@@ -130,11 +130,25 @@ def test_every_response_of_nomad_is_live(failure: Failure, state: CheckState) ->
 
 
 @pytest.mark.parametrize("question", QUESTIONS)
-@pytest.mark.parametrize("failure", [UNRESOLVED, UNREADABLE, DENIED, UNTRUSTED], ids=lambda failure: failure.reason)
-def test_remedy_of_failed_poll_is_that_of_failure(question: str, failure: Failure) -> None:
+@pytest.mark.parametrize(
+    ("failure", "questions_with_yes"),
+    [
+        pytest.param(UNRESOLVED, set(), id="dns"),
+        pytest.param(UNREADABLE, set(), id="credentials"),
+        # An agent that rejects a token, or that shows a certificate, is live.
+        pytest.param(DENIED, {"live"}, id="unauthorized"),
+        pytest.param(UNTRUSTED, {"live"}, id="tls"),
+    ],
+)
+def test_remedy_of_failed_poll_is_that_of_failure(
+    question: str, failure: Failure, questions_with_yes: set[str]
+) -> None:
     verdict = report_of(question, failed(1, failure)).verdict
 
-    assert verdict.ok or verdict.remedy == FAILURE_REASONS[failure.reason].remedy
+    if question in questions_with_yes:
+        assert verdict.reason is VerdictReason.OK
+    else:
+        assert (verdict.ok, verdict.remedy) == (False, FAILURE_REASONS[failure.reason].remedy)
 
 
 @pytest.mark.parametrize("question", QUESTIONS)
