@@ -25,7 +25,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
 from nomad_exporter.nomad.stats import Kind, Number
-from nomad_exporter.nomad.tokens import Validity
+from nomad_exporter.nomad.token_validity import Validity
 
 REGIONS_PER_HOUR = 16
 """Maximum number of regions of one agent in an hour: each is another cluster. A region changes only with a restart."""
@@ -90,10 +90,10 @@ class SourceState(Struct, Generic[A], frozen=True):
     def after(self, reading: Reading[A]) -> SourceState[A]:
         """Return the state with ``reading`` added.
 
-        A reading that is void, or that began before the newest one, is only counted.
+        A reading is only counted if the server had no leader, or if it began before the newest reading.
         """
-        is_void = isinstance(reading.outcome, Failure) and reading.outcome.is_void
-        if is_void or (self.last and reading.began.monotonic < self.last.began.monotonic):
+        is_leaderless = isinstance(reading.outcome, Failure) and reading.outcome.is_leaderless
+        if is_leaderless or (self.last and reading.began.monotonic < self.last.began.monotonic):
             return replace(self, polls=self.polls + 1, failures=self.failures + isinstance(reading.outcome, Failure))
         counted = replace(self, last=reading, polls=self.polls + 1)
         if isinstance(reading.outcome, Failure):

@@ -23,7 +23,7 @@ AgentKey = tuple[str, str]
 """What identifies an agent: the labels ``nomad_cluster`` and ``agent``."""
 
 RECOVERY_ANSWERS = 20
-"""The number of answers in a row with one ID after which an address counts as that of one agent again."""
+"""How many answers in a row must have the same ID until an address no longer counts as shared by several agents."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,11 +33,11 @@ class Secret:
     _text: str = field(repr=False)
 
     def reveal(self) -> str:
-        """Return the text, for request headers and checks of its form only."""
+        """Return the text. Use it only for request headers and for checks of its form."""
         return self._text
 
     def to_header(self) -> str:
-        """Return the value of a header for basic authentication with the text ``user:password``."""
+        """Return the header value for basic authentication. The text must be ``user:password``."""
         return "Basic " + b64encode(self._text.encode(errors="surrogateescape")).decode()
 
     def __repr__(self) -> str:
@@ -57,31 +57,41 @@ class Address:
 
     @property
     def http_host(self) -> str:
-        """The host for HTTP and TLS, without the zone of an IPv6 address: only this machine knows the zone."""
+        """The host for HTTP and TLS. It lacks the zone of an IPv6 address, which only this machine knows."""
         return self.host.partition("%")[0]
 
     @property
     def ip(self) -> IPv4Address | IPv6Address | None:
-        """The IP address, an IPv4 address in IPv6 as IPv4; None for a host name or a Unix socket."""
+        """The IP address, or None for a host name or a Unix socket. An IPv4-mapped IPv6 address becomes IPv4."""
         return _parse_ip(self.http_host)
 
     @property
     def is_local(self) -> bool:
         """Whether the address is a Unix socket or a loopback address."""
-        if ip := self.ip:
+        ip = self.ip
+        if ip:
             return ip.is_loopback
         return self.scheme == "unix" or self.host == "localhost" or self.host.endswith(".localhost")
 
     @property
     def host_port(self) -> str:
-        """``host:port`` in Nomad's notation, with an IPv6 host in brackets; for a Unix socket, its path."""
+        """``host:port`` in Nomad's notation, with an IPv6 host in brackets, or the path of a Unix socket."""
         if self.scheme == "unix":
             return self.path
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{host}:{self.port}"
+        return join_host_port(self.host, self.port)
 
     def __str__(self) -> str:
-        return f"{self.scheme}://{self.host_port.replace('%', '%25') if self.host else self.path}"
+        if not self.host:
+            return f"{self.scheme}://{self.path}"
+        escaped = self.host_port.replace("%", "%25")  # The percent sign begins the zone of an IPv6 address.
+        return f"{self.scheme}://{escaped}"
+
+
+def join_host_port(host: str, port: int | str) -> str:
+    """Return ``host:port`` as Nomad and Raft write it, with an IPv6 host in brackets."""
+    if ":" in host:
+        return f"[{host}]:{port}"
+    return f"{host}:{port}"
 
 
 @lru_cache(1 << 15)  # Each scrape and each discovery looks at the address of every agent.
@@ -90,24 +100,36 @@ def _parse_ip(host: str) -> IPv4Address | IPv6Address | None:
         ip = ip_address(host)
     except ValueError:
         return None
-    return getattr(ip, "ipv4_mapped", None) or ip
+    if isinstance(ip, IPv6Address) and ip.ipv4_mapped:
+        return ip.ipv4_mapped
+    return ip
 
 
 _HOST_PORT = re.compile(r"(?:\[([0-9a-f:.]{2,45})\]|([a-z0-9_.-]{1,253})):([0-9]{1,5})")
 
-# The last label begins with a letter: resolvers read "0x7f.1" and "2130706433" as IP addresses.
+# The last label must begin with a letter, because resolvers read "0x7f.1" and "2130706433" as IP addresses.
 _HOST_NAME = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
 
 
-@lru_cache(1 << 15)  # Likewise.
+@lru_cache(1 << 15)  # Each discovery looks at the address of every agent.
 def advertised_address(scheme: Scheme, host_port: str) -> Address | None:
-    """Return the address that an agent advertises as ``host:port``; None unless the text names one machine."""
+    """Return the address that an agent advertises as ``host:port``, or None unless the text names one machine."""
     found = _HOST_PORT.fullmatch(host_port.lower())
-    if not (found and 0 < int(found[3]) <= 65535):
+    if not found:
         return None
-    address = Address(scheme, found[1] or found[2].removesuffix("."), int(found[3]))
-    is_usable = not ip.is_unspecified if (ip := address.ip) else _HOST_NAME.fullmatch(address.host)
-    return address if is_usable else None
+    ipv6_host, other_host, port = found.groups()
+    if not 0 < int(port) <= 65535:
+        return None
+    address = Address(scheme, ipv6_host or other_host.removesuffix("."), int(port))
+    if not _names_one_machine(address):
+        return None
+    return address
+
+
+def _names_one_machine(address: Address) -> bool:
+    if address.ip:
+        return not address.ip.is_unspecified
+    return _HOST_NAME.fullmatch(address.host) is not None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,7 +158,7 @@ class Credentials:
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """An HTTP proxy; ``basic_auth`` is ``user:password`` for the proxy itself."""
+    """An HTTP proxy. ``basic_auth`` is ``user:password`` for the proxy itself."""
 
     address: Address
     basic_auth: Secret | None = None
@@ -153,7 +175,7 @@ class Registration:
     """The gossip name of a server, or the node name of a client."""
     _: KW_ONLY
     status: str = ""
-    """The status in gossip, or that of the node."""
+    """The gossip status of a server, or the node status of a client."""
     rpc_address: str = ""
     datacenter: str = ""
     pool: str = ""
@@ -161,7 +183,7 @@ class Registration:
 
     @property
     def server_keys(self) -> tuple[ServerKey, ServerKey]:
-        """What can identify a server in the Raft configuration."""
+        """The keys under which the Raft configuration can list this server."""
         return ("address", self.rpc_address), ("id", self.id)
 
     @property
@@ -185,18 +207,18 @@ class Agent:
     """Names and values that ``nomad_exporter_agent_info`` exports for joins."""
     _: KW_ONLY
     roles: frozenset[Role] = frozenset()
-    """The configured roles, which count until the agent answers."""
+    """The configured roles. They count until the agent answers."""
     region: str = ""
-    """The configured region, likewise."""
+    """The configured region. It counts until the agent answers."""
     proxy: Proxy | None = None
     is_discovered: bool = False
     """Whether discovery found the agent. Otherwise the configuration lists it."""
     id: str = ""
-    """The Raft ID or the node ID of a discovered agent. With another ID, it is another agent."""
+    """The Raft ID or the node ID of a discovered agent. An answer with another ID is from another agent."""
     registration: Registration | None = field(default=None, compare=False)
-    """What the servers report about a discovered agent. For a listed agent, about the server that it is meant to be.
+    """What the servers report about a discovered agent, or about the server that a listed agent is meant to be.
 
-    It is not compared, so that an agent keeps its connections and its polls when its status changes.
+    This field is not compared, so that an agent keeps its connections and its polls when its status changes.
     """
 
     @property
@@ -216,16 +238,19 @@ class Agent:
 
 
 def name_in_region(name: str, region: str) -> str:
-    """Return the name of an agent in a cluster of several regions: as in gossip, such as ``s1.east``."""
+    """Return the name of an agent in a cluster of several regions. Gossip has the same form: ``s1.east``."""
     return f"{name}.{region}"
 
 
 def shared_names(agents: Iterable[Agent]) -> frozenset[str]:
-    """Return the names that agents of several clusters have."""
-    return frozenset(name for name, number in Counter(agent.name for agent in agents).items() if number > 1)
+    """Return the names that occur in more than one cluster."""
+    counts = Counter(agent.name for agent in agents)
+    return frozenset(name for name, count in counts.items() if count > 1)
 
 
 def unique_name(key: AgentKey, shared: Container[str]) -> str:
-    """Return the name of an agent for people; one of the ``shared`` names has its cluster, as in ``lab/s1``."""
+    """Return the name to show for an agent. A name in ``shared`` gets its cluster in front, as in ``lab/s1``."""
     cluster, name = key
-    return f"{cluster}/{name}" if name in shared else name
+    if name in shared:
+        return f"{cluster}/{name}"
+    return name

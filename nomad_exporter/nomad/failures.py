@@ -1,4 +1,4 @@
-"""Failed polls, and the closed list of reasons why a poll fails, with the meaning and the remedy of each.
+"""Failed polls, and the closed list of reasons why a poll fails, with a meaning and a remedy for each reason.
 
 The table in the documentation is generated from ``FAILURE_REASONS``.
 """
@@ -38,7 +38,7 @@ UNRESPONSIVE = frozenset({FailureReason.REFUSED, FailureReason.RESET, FailureRea
 RESPONSIVE = frozenset(
     {FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED, FailureReason.UNAUTHORIZED, FailureReason.STATUS}
 )
-"""Reasons that imply a response of the agent, unless the body is foreign."""
+"""Reasons that show that the agent responded, unless the body of the response is not Nomad's."""
 
 FOREIGN = frozenset(
     {
@@ -49,9 +49,9 @@ FOREIGN = frozenset(
         FailureReason.OTHER_AGENT,
     }
 )
-"""Reasons that imply a response of which nothing shows that it is the agent's.
+"""Reasons that show that something responded, but not that it was the agent.
 
-A reason in none of these sets proves nothing about the agent.
+A reason that is not in ``UNRESPONSIVE``, ``RESPONSIVE`` or ``FOREIGN`` proves nothing about the agent.
 """
 
 OWN = frozenset(
@@ -67,7 +67,7 @@ OWN = frozenset(
 """Reasons on the side of the exporter: its settings, credentials and resources, name resolution and its proxy."""
 
 CONNECTION_FAILED = (502, 503)
-"""Statuses with which a gateway reports that it has no connection to the agent; 504 is a timeout."""
+"""Statuses with which a gateway reports that it has no connection to the agent. In contrast, 504 is a timeout."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,19 +81,19 @@ class Failure:
     has_partial_response: bool = False
     """Whether an earlier request of the same poll was answered."""
     status: int = 0
-    """The HTTP status if that is the failure, else 0."""
+    """The HTTP status that caused the failure, or 0 if the cause is not a status."""
     file: str = ""
-    """The credential file that caused the failure: for the log and ``check``, not for pages."""
+    """The credential file that caused the failure. Only the log and ``check`` may show this path."""
     is_client_certificate: bool = False
     """Whether the certificate that has expired is the exporter's own."""
     is_wrong_name: bool = field(default=False, compare=False)
     """Whether the agent's certificate lacks the expected name."""
     has_foreign_body: bool = False
-    """Whether the text of an HTTP error is none of Nomad's."""
+    """Whether the body of an HTTP error is not one of Nomad's error messages."""
     remedy: str = ""
-    """A more exact remedy than that of the reason."""
-    is_void: bool = False
-    """Whether the agent responded but could say nothing at this moment; such a poll is only counted."""
+    """A remedy for this very failure, which replaces the reason's general remedy."""
+    is_leaderless: bool = False
+    """Whether the server had no leader. Such a poll is counted, and its result is ignored."""
 
     @property
     def is_own(self) -> bool:
@@ -107,13 +107,15 @@ class Failure:
 
     @property
     def counts_as_lost_voter(self) -> bool:
-        """Whether a voter whose poll failed so counts as lost: no response, or no route to the agent."""
-        # Unlike the live verdict, which restarts the agent, this errs on the side of the loss.
-        return self.counts_against_life or (self.reason is FailureReason.UNREACHABLE and not self.has_partial_response)
+        """Whether a voter with this failure counts as lost, because it did not respond or there is no route to it."""
+        # A missing route does not fail the live verdict, because a restart would not help. For the quorum, it is safer
+        # to assume that the voter is lost.
+        has_no_route = self.reason is FailureReason.UNREACHABLE and not self.has_partial_response
+        return self.counts_against_life or has_no_route
 
     @property
     def may_mean_restart(self) -> bool:
-        """Whether nothing accepted a connection at the agent's address, as far as a gateway in front of it shows."""
+        """Whether nothing listens at the agent's address: the connection was refused, or a gateway reports so."""
         has_no_connection = self.reason is FailureReason.GATEWAY and self.status in CONNECTION_FAILED
         return self.reason is FailureReason.REFUSED or has_no_connection
 
@@ -124,12 +126,12 @@ class Failure:
 
     @property
     def is_foreign(self) -> bool:
-        """Whether another service responded, such as a gateway or a login page, whether the agent lives or not."""
+        """Whether another service responded, such as a gateway or a login page. The agent may be alive or dead."""
         return not self.has_partial_response and (self.reason in FOREIGN or self.has_foreign_body)
 
     @property
     def is_inconclusive(self) -> bool:
-        """Whether the poll shows neither a response nor the lack of one, as after a failed name resolution."""
+        """Whether the poll does not show whether the agent responds, as after a failed name resolution."""
         return not (self.proves_life or self.counts_against_life or self.is_foreign)
 
     def at(self, address: object) -> Failure:
@@ -142,7 +144,7 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
-    """The meaning of a reason and the steps against it: first the check, then the fix. Plain text without Markdown."""
+    """The meaning of a reason, and what to do: first the check, then the fix. Both are plain text, not Markdown."""
 
     meaning: str
     remedy: str
@@ -258,5 +260,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
 
 
 def failure_remedy(failure: Failure | None) -> str:
-    """Return what to do about a failed poll; return an empty text for None."""
-    return failure.remedy or FAILURE_REASONS[failure.reason].remedy if failure else ""
+    """Return what to do about a failed poll, or an empty text if there is no failure."""
+    if failure is None:
+        return ""
+    return failure.remedy or FAILURE_REASONS[failure.reason].remedy

@@ -13,7 +13,7 @@ from nomad_exporter.nomad.stats import Number
 
 
 class Role(StrEnum):
-    """A role of an agent; an agent can have both."""
+    """A role of an agent. An agent can have both roles."""
 
     SERVER = "server"
     CLIENT = "client"
@@ -26,7 +26,7 @@ MEMBER_STATUSES = ("alive", "leaving", "left", "failed")
 
 @dataclass(frozen=True, slots=True)
 class RaftServer:
-    """A server in the raft configuration. Below raft protocol 3, ``id`` is the address."""
+    """A server in the Raft configuration. Below Raft protocol 3, ``id`` is the address."""
 
     suffrage: str
     id: str
@@ -42,7 +42,7 @@ class Member:
     _: KW_ONLY
     id: str = ""
     address: str = ""
-    """``host:port`` of its RPC port, in raft's notation."""
+    """The server's RPC address, as ``host:port`` in Raft's notation."""
     region: str = ""
     datacenter: str = ""
     build: str = ""
@@ -63,11 +63,12 @@ class AgentSelf:
     region: str = ""
     datacenter: str = ""
     node_name: str = ""
-    """Empty if the agent's configuration sets no name; for a client, the poller then adds that of its node."""
+    """Empty if the agent's configuration sets no name. For a client, the poller then adds the name of its node."""
     pool: str = ""
     http_address: str = ""
-    """``host:port`` as the agent advertises it, as is ``rpc_address``."""
+    """The advertised address of the HTTP API, as ``host:port``."""
     rpc_address: str = ""
+    """The advertised RPC address, as ``host:port``."""
     version: str = ""
     acl_enabled: bool | None = None
     tls_http: bool | None = None
@@ -77,26 +78,29 @@ class AgentSelf:
     numbers: Mapping[str, Number] = field(default_factory=dict)
     """The known numeric stats by path, such as ``raft.commit_index``."""
     texts: Mapping[str, str] = field(default_factory=dict)
-    """The other known stats by path."""
+    """The known stats that are texts, by path. The Raft configuration is in ``configuration`` instead."""
     null_paths: frozenset[str] = frozenset()
     """The paths of known stats with a null value."""
     configuration: tuple[RaftServer, ...] | None = None
+    """The servers in the Raft configuration, or None if the agent sent no valid configuration."""
     unknown: Mapping[str, str] = field(default_factory=dict)
     """The texts of stats that are not in ``stats.STATS``."""
     invalid_fields: tuple[str, ...] = ()
     """The fields that could not be decoded."""
     omitted: Mapping[str, int] = field(default_factory=dict)
-    """The number of values left out because of a limit, by what they are."""
+    """How many values of each kind were left out because of a limit."""
 
     @property
     def node_id(self) -> str:
-        """The node ID of a client; empty for an agent that is only a server."""
+        """The node ID of a client. It is empty for an agent that is only a server."""
         return self.texts.get("client.node_id", "")
 
     @property
     def name(self) -> str:
-        """The gossip name of a server, else the node name, else the node ID; empty if the agent has none of them."""
-        return self.member.name if self.member else self.node_name or self.node_id
+        """The gossip name of a server. For a client, its node name, or its node ID if it has no name."""
+        if self.member:
+            return self.member.name
+        return self.node_name or self.node_id
 
     @property
     def voters(self) -> tuple[RaftServer, ...]:
@@ -110,7 +114,7 @@ class AgentSelf:
 
     @property
     def leader_address(self) -> str:
-        """The RPC address of the leader known to the agent; empty if it knows none."""
+        """The RPC address of the agent's leader. It is empty if the agent knows no leader."""
         return self.texts.get("nomad.leader_addr", "")
 
 
@@ -121,9 +125,9 @@ class Members:
     members: tuple[Member, ...]
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
-    """As in ``AgentSelf``."""
+    """How many values of each kind were left out because of a limit."""
     is_partial: bool = False
-    """Whether a listed member was left out, as it is invalid or beyond the limit."""
+    """Whether a listed member was left out because it is invalid or beyond the limit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +156,7 @@ class Health:
     """The answer with ``?stale``, for which the agent does not contact its leader."""
     _: KW_ONLY
     leader_reachable: bool | None = None
-    """None if the agent is not a server."""
+    """Whether the server reaches its leader, or None if the agent is not a server."""
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
 
@@ -163,7 +167,7 @@ class Health:
 
 @dataclass(frozen=True, slots=True)
 class AutopilotServer:
-    """A server of the raft configuration, with its health as determined by the leader."""
+    """A server of the Raft configuration, with its health as determined by the leader."""
 
     id: str
     _: KW_ONLY
@@ -188,36 +192,40 @@ class Autopilot:
 
 
 ServerKey = tuple[str, str]
-"""What identifies a server: ``id`` or ``address``, and its value."""
+"""What identifies a server: the word ``id`` or ``address``, and the ID or the address."""
 
 
 def server_key(server: RaftServer) -> ServerKey:
-    """Return what identifies a server in the raft configuration among the members of gossip."""
-    # Below raft protocol 3 the ID is the address. From 3 on only the ID counts: a server whose disk was wiped returns
-    # at the same address with another ID.
-    return ("address", server.address) if server.id == server.address else ("id", server.id)
+    """Return the key by which a server in the Raft configuration is found among the members of gossip."""
+    if server.id == server.address:  # Below Raft protocol 3, the ID is the address.
+        return "address", server.address
+    # Only the ID counts, because a server whose disk was wiped returns at the same address with another ID.
+    return "id", server.id
 
 
 def member_keys(member: Member) -> tuple[ServerKey, ServerKey]:
-    """Return what can identify a member of gossip in the raft configuration."""
+    """Return the keys under which the Raft configuration can list a member of gossip."""
     return ("address", member.address), ("id", member.id)
 
 
 def is_same_server(server: RaftServer, member: Member) -> bool:
-    """Return whether a server in the raft configuration and a member of gossip are the same server."""
+    """Return whether a server in the Raft configuration and a member of gossip are the same server."""
     return server_key(server) in member_keys(member)
 
 
 def find_own_server(agent_self: AgentSelf) -> RaftServer | None:
-    """Return the agent's own server in its raft configuration; None if it is not there."""
+    """Return the agent's own server in its Raft configuration, or None if the server is not listed there."""
     member = agent_self.member
     if member is None:
         return None
-    return next((server for server in agent_self.configuration or () if is_same_server(server, member)), None)
+    for server in agent_self.configuration or ():
+        if is_same_server(server, member):
+            return server
+    return None
 
 
 def is_nonvoter(agent_self: AgentSelf) -> bool:
-    """Return whether the agent has no vote in its own raft configuration; False if it sent no configuration."""
+    """Return whether the agent has no vote in its own Raft configuration. Without a configuration, return False."""
     if agent_self.configuration is None or agent_self.member is None:
         return False
     server = find_own_server(agent_self)

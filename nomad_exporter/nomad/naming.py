@@ -1,12 +1,14 @@
-"""Names of nodes that agents do not report: requested for a client, and for an agent whose address has no host.
+"""Requests the node name of an agent.
 
-Without ``name`` in its configuration, an agent reports an empty node name. The host name that a client then uses is
-known from its node only. An agent behind a Unix socket is named after its node.
+An agent without ``name`` in its configuration reports an empty node name. A client then registers under its host name,
+which only ``/v1/node/ID`` reveals. An agent behind a Unix socket has no host in its address, so it is named after its
+node.
 """
 
 from __future__ import annotations
 
 import re
+from contextlib import closing
 
 import msgspec
 from msgspec.json import Decoder
@@ -41,16 +43,18 @@ def request_name(node_id: str, send: Send, seconds: float) -> str:
 
     Returns an empty text if the ID is no UUID, and if there is no usable response within ``seconds``.
     """
-    # The ID becomes part of a path, and an agent can send anything.
+    # The ID comes from the agent and becomes part of a path, so it must be checked.
     if not _NODE_ID.fullmatch(node_id):
         return ""
-    # The client forwards the request to a server; with ?stale, that server needs no leader.
+    # The client forwards the request to a server. With ?stale, that server needs no leader.
     reply = send(f"/v1/node/{node_id}?stale", seconds, MIB)
-    return "" if isinstance(reply, Failure) else decode_name(reply)
+    if isinstance(reply, Failure):
+        return ""
+    return decode_name(reply)
 
 
 def decode_name(reply: Reply) -> str:
-    """Return the name in a reply; empty if the reply is not the answer of an agent."""
+    """Return the name in a reply, or an empty text if the reply does not describe a node."""
     if reply.status != 200:
         return ""
     try:
@@ -60,21 +64,27 @@ def decode_name(reply: Reply) -> str:
 
 
 def node_name(agent: Agent) -> str:
-    """Return the node name of ``agent``, else its node ID; empty if it does not answer within ``SECONDS``.
+    """Return the node name of ``agent``, or its node ID if the name cannot be found.
 
-    Both are the same for every exporter that runs on the node.
+    Every exporter that runs on the node gets the same result. If the agent does not answer within ``SECONDS``, return
+    an empty text.
     """
-    # The log does not exist yet, and the first poll warns of the same file.
+    # Drop warnings about the token file. The log does not exist yet, and the first poll repeats them.
     transport = Transport(agent, SharedCredentials(warn=lambda _: None), Network())
-    began = clock.now()
-    answer = SELF.poll(transport.get, clock.now, SECONDS)
-    remaining = SECONDS - clock.now().since(began)
-    name = _name_in(answer, transport.get, remaining) if isinstance(answer, AgentSelf) else ""
-    transport.close()
-    return name
+    with closing(transport):
+        began = clock.now()
+        answer = SELF.poll(transport.get, clock.now, SECONDS)
+        if isinstance(answer, Failure):
+            return ""
+        remaining = SECONDS - clock.now().since(began)
+        return _reported_name(answer) or request_name(answer.node_id, transport.get, remaining) or answer.node_id
 
 
-def _name_in(answer: AgentSelf, send: Send, seconds: float) -> str:
-    # A server reports its name in gossip, even if its configuration sets none.
-    server_name = answer.member.name.removesuffix(f".{answer.region}") if answer.member else ""
-    return answer.node_name or server_name or request_name(answer.node_id, send, seconds) or answer.node_id
+def _reported_name(answer: AgentSelf) -> str:
+    """Return the node name in an agent's answer, or an empty text if the answer has no name."""
+    if answer.node_name:
+        return answer.node_name
+    # A server has a name in gossip even if its configuration sets no name.
+    if answer.member:
+        return answer.member.name.removesuffix(f".{answer.region}")
+    return ""

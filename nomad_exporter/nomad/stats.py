@@ -19,16 +19,16 @@ Number = int | float
 GROUPS = ("nomad", "raft", "serf", "client", "runtime", "vault")
 
 _NO_HEARTBEAT = "2562047h47m16.854775807s"
-"""The longest Go duration, 292 years: the value of clients before 0.11.2 until a heartbeat is answered."""
+"""The longest Go duration, 292 years. Clients before 0.11.2 report it until their first heartbeat is answered."""
 
 KINDS_LIMIT = 100
-"""Maximum number of learned kinds for one agent; a new Nomad adds a handful of stats."""
+"""Maximum number of learned kinds for one agent. A new Nomad adds a handful of stats."""
 
 _NUMBER = re.compile(r"-?[0-9]{1,20}(\.[0-9]{1,20})?")
 
 
 class Kind(StrEnum):
-    """The type of a stat; the values are those shown in the documentation."""
+    """The type of a stat. The documentation shows these values."""
 
     NUMBER = "number"
     BOOL = "true or false"
@@ -39,7 +39,7 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Stat:
-    """A key of a group of stats. A value in ``null_values`` is treated as absent."""
+    """One stat that Nomad is known to report. A value in ``null_values`` is treated as absent."""
 
     group: str
     key: str
@@ -174,7 +174,9 @@ STATS = (
 def _parse_number(text: str) -> Number:
     if not _NUMBER.fullmatch(text):
         raise ValueError("must be a number")
-    return float(text) if "." in text else int(text)
+    if "." in text:
+        return float(text)
+    return int(text)
 
 
 def _parse_bool(text: str) -> Number:
@@ -207,7 +209,7 @@ def read(kind: Kind, text: str) -> Number:
 
 
 def infer_kind(text: str) -> Kind | None:
-    """Return the kind of an unknown stat with this value; None if the value does not determine the kind."""
+    """Return the kind of an unknown stat with this value, or None if the value does not determine the kind."""
     if text == "0":  # Go formats a duration of zero like this, too.
         return None
     for kind in (Kind.NUMBER, Kind.BOOL, Kind.DURATION):
@@ -226,5 +228,13 @@ def learn(known: Mapping[str, Kind], unknown: Mapping[str, str]) -> Mapping[str,
     """
     if len(known) >= KINDS_LIMIT:  # An agent that sends new keys at every poll must not fill the memory.
         return known
-    learned = {path: kind for path, text in unknown.items() if path not in known and (kind := infer_kind(text))}
-    return {**known, **learned} if learned else known
+    learned = {}
+    for path, text in unknown.items():
+        if path in known:
+            continue
+        kind = infer_kind(text)
+        if kind:
+            learned[path] = kind
+    if not learned:
+        return known
+    return {**known, **learned}

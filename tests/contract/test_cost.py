@@ -13,8 +13,8 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Reply
-from nomad_exporter.nomad.sources.agent_self import RAFT_SERVERS_LIMIT
 from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
 from tests.support.pages import NOW, get, handle, site_of

@@ -12,7 +12,7 @@ from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
-from nomad_exporter.nomad import stats
+from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
@@ -62,7 +62,7 @@ LIMITS = (
     Limit("characters of a health message", str(health.MESSAGE_LIMIT), "the message is truncated"),
     Limit(
         "servers in a Raft configuration",
-        str(agent_self.RAFT_SERVERS_LIMIT),
+        str(raft_configuration.RAFT_SERVERS_LIMIT),
         f"{_INVALID}; likewise with empty or duplicate IDs or addresses, which Raft refuses",
     ),
     Limit("gossip members of one answer", str(members.LISTED_LIMIT), _TOO_LARGE),

@@ -1,20 +1,20 @@
 """The source ``self``: an agent's own state, from every Nomad since 0.5.
 
-Of ``config`` only an allow-list of fields is read: the rest can hold tokens and licences.
+Only an allow-list of the fields in ``config`` is read, because the other fields can hold tokens and licences.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from itertools import islice
+from collections.abc import Mapping
 
 import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad import stats
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, TEXT, TEXT_LIMIT, LenientDecoder
-from nomad_exporter.nomad.models import SUFFRAGES, AgentSelf, RaftServer, Role
+from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
+from nomad_exporter.nomad.raft_configuration import parse_configuration, parse_peers
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import decode_member
@@ -22,17 +22,19 @@ from nomad_exporter.nomad.sources.source import Source
 from nomad_exporter.nomad.stats import Kind, Number, Stat
 
 UNKNOWN_LIMIT = 50
-"""Maximum number of unknown stats in one answer; a new Nomad adds one or two."""
+"""Maximum number of unknown stats in one answer. A new Nomad adds one or two."""
 
-RAFT_SERVERS_LIMIT = 100
-"""Maximum number of servers in a raft configuration; Nomad recommends five to seven. A longer one is invalid."""
+_ROLE_OF_GROUP = {"nomad": Role.SERVER, "client": Role.CLIENT}
+"""The groups of stats that show a role of the agent."""
+
+_CONFIGURATION_PARSERS = {"raft.latest_configuration": parse_configuration, "raft.raft_peers": parse_peers}
+"""The stats that list the servers of the Raft configuration, with their parsers. The preferred stat comes first."""
 
 _TEXT_LIMITS = {"raft.latest_configuration": 65536, "raft.raft_peers": 65536, "client.known_servers": 32768}
-"""Maximum lengths of texts longer than ``TEXT_LIMIT``, in bytes; enough for ``RAFT_SERVERS_LIMIT`` servers."""
+"""The limits in bytes for the stats that list servers. Such a list can be longer than ``TEXT_LIMIT``."""
 
 _KNOWN: dict[str, Stat] = {stat.path: stat for stat in stats.STATS}
 _UNKNOWN_KEY = re.compile(r"[a-z][a-z0-9_]{0,63}")
-_SERVER = re.compile(r"\{Suffrage:([^\s{}]+) ID:([^{}]*?) Address:([^\s{}]*)\}")
 
 
 class _Body(msgspec.Struct):
@@ -97,9 +99,7 @@ def decode(reply: Reply) -> AgentSelf:
     content = _BODY.decode(reply.body)
     decoder = LenientDecoder()
     texts = _decode_texts(content.stats, decoder)
-    roles = frozenset(
-        role for role, group in ((Role.SERVER, "nomad"), (Role.CLIENT, "client")) if group in content.stats
-    )
+    roles = frozenset(role for group, role in _ROLE_OF_GROUP.items() if group in content.stats)
     if not roles:
         raise ValueError("no stats of a server or a client")
     config = decoder.read(content.config, _CONFIG, "config") or _Config()
@@ -107,29 +107,27 @@ def decode(reply: Reply) -> AgentSelf:
     client = decoder.read(config.client, _CLIENT_CONFIG, "config.Client") or _Client()
     advertised = decoder.read(config.advertise_addrs, _ADVERTISED, "config.AdvertiseAddrs") or _Advertised()
     member = decode_member(content.member, decoder, "member")
-    unknown, omitted = _select_unknown(texts)
+    unknown, omitted_count = _select_unknown(texts)
     return AgentSelf(
         roles=roles,
         region=decoder.text(config.region, "config.Region"),
         datacenter=decoder.text(config.datacenter, "config.Datacenter"),
         node_name=decoder.text(config.node_name, "config.NodeName"),
-        pool=decoder.text(client.node_pool, "config.Client.NodePool") if Role.CLIENT in roles else "",
+        pool=_decode_pool(client, roles, decoder),
         http_address=decoder.text(advertised.http, "config.AdvertiseAddrs.HTTP"),
         rpc_address=decoder.text(advertised.rpc, "config.AdvertiseAddrs.RPC"),
         version=_decode_version(config, decoder),
-        acl_enabled=(decoder.read(config.acl, _ENABLED, "config.ACL") or _Enabled()).enabled,
+        acl_enabled=_decode_acl_enabled(config, decoder),
         tls_http=tls.http,
         tls_verify_https_client=tls.verify,
-        bootstrap_expect=_decode_bootstrap_expect(config, member.expect if member else "", decoder),
+        bootstrap_expect=_decode_bootstrap_expect(config, member, decoder),
         member=member,
         numbers=_decode_numbers(texts, decoder),
-        texts={path: text for path, text in texts.items() if _has_value(path, text) and _is_short_text(path)},
-        null_paths=frozenset(
-            path for path, text in texts.items() if path in _KNOWN and text in _KNOWN[path].null_values
-        ),
+        texts=_select_plain_texts(texts),
+        null_paths=_select_null_paths(texts),
         configuration=_decode_configuration(texts, decoder),
         unknown=unknown,
-        omitted={"unknown_stats": omitted} if omitted else {},
+        omitted={"unknown_stats": omitted_count} if omitted_count else {},
         invalid_fields=tuple(decoder.invalid_fields),
     )
 
@@ -138,9 +136,10 @@ def _decode_texts(groups: Mapping[str, msgspec.Raw], decoder: LenientDecoder) ->
     """Return the texts of all stats in known groups, by path."""
     texts = {}
     for group in stats.GROUPS:
-        keys = decoder.read(groups.get(group, msgspec.Raw()), OBJECT, f"stats.{group}") or {}
-        for key, raw in keys.items():
+        raw_stats = decoder.read(groups.get(group, msgspec.Raw()), OBJECT, f"stats.{group}") or {}
+        for key, raw in raw_stats.items():
             path = f"{group}.{key}"
+            # An unknown key is a text from the agent, so it must not appear in the name of an invalid field.
             field = f"stats.{path}" if path in _KNOWN else f"stats.{group}.(unknown)"
             text = decoder.read(raw, TEXT, field, _TEXT_LIMITS.get(path, TEXT_LIMIT))
             if text is not None:
@@ -149,11 +148,21 @@ def _decode_texts(groups: Mapping[str, msgspec.Raw], decoder: LenientDecoder) ->
 
 
 def _has_value(path: str, text: str) -> bool:
+    """Return whether the stat is known and its text does not stand for null."""
     return path in _KNOWN and text not in _KNOWN[path].null_values
 
 
-def _is_short_text(path: str) -> bool:
-    return _KNOWN[path].kind is Kind.TEXT and path not in _CONFIGURATIONS
+def _select_null_paths(texts: Mapping[str, str]) -> frozenset[str]:
+    return frozenset(path for path, text in texts.items() if path in _KNOWN and text in _KNOWN[path].null_values)
+
+
+def _select_plain_texts(texts: Mapping[str, str]) -> dict[str, str]:
+    """Return the known stats that stay texts. The Raft configuration is parsed instead."""
+    selected = {}
+    for path, text in texts.items():
+        if _has_value(path, text) and _KNOWN[path].kind is Kind.TEXT and path not in _CONFIGURATION_PARSERS:
+            selected[path] = text
+    return selected
 
 
 def _decode_numbers(texts: Mapping[str, str], decoder: LenientDecoder) -> dict[str, Number]:
@@ -169,74 +178,71 @@ def _decode_numbers(texts: Mapping[str, str], decoder: LenientDecoder) -> dict[s
 
 
 def _select_unknown(texts: Mapping[str, str]) -> tuple[dict[str, str], int]:
-    """Return the first ``UNKNOWN_LIMIT`` unknown stats in alphabetical order, by path, and the number of the others."""
-    # Sorted, so that the same stats are selected at every poll.
-    paths = sorted(path for path in texts if path not in _KNOWN and _UNKNOWN_KEY.fullmatch(path.partition(".")[2]))
-    selected = paths[:UNKNOWN_LIMIT]
-    return {path: texts[path] for path in selected}, len(paths) - len(selected)
+    """Return the first ``UNKNOWN_LIMIT`` unknown stats by path, and how many more unknown stats were left out."""
+    # The paths are sorted, so that the same stats are selected at every poll.
+    paths = sorted(path for path in texts if path not in _KNOWN and _has_usable_key(path))
+    selected = {path: texts[path] for path in paths[:UNKNOWN_LIMIT]}
+    return selected, len(paths) - len(selected)
+
+
+def _has_usable_key(path: str) -> bool:
+    """Return whether the key of an unknown stat can be part of a metric name."""
+    _group, _, key = path.partition(".")
+    return _UNKNOWN_KEY.fullmatch(key) is not None
 
 
 def _decode_configuration(texts: Mapping[str, str], decoder: LenientDecoder) -> tuple[RaftServer, ...] | None:
-    """Return the servers of the raft configuration; None if it is missing or any part of it is invalid."""
-    path = next((path for path in _CONFIGURATIONS if path in texts), None)
-    if path is None or not _has_value(path, texts[path]):
-        return None
-    servers = _CONFIGURATIONS[path](texts[path])
-    if servers is None or not _is_possible(servers):
-        decoder.mark_invalid(f"stats.{path}")
-        return None
-    return servers
-
-
-_ENOUGH = RAFT_SERVERS_LIMIT + 1
-"""How many servers are parsed: one more than the limit shows that there are too many."""
-
-
-def _parse_configuration(text: str) -> tuple[RaftServer, ...] | None:
-    """Return the servers in the text of a configuration; None if any part of the text is something else."""
-    servers = tuple(RaftServer(*found.groups()) for found in islice(_SERVER.finditer(text), _ENOUGH))
-    formatted = "[" + " ".join(f"{{Suffrage:{s.suffrage} ID:{s.id} Address:{s.address}}}" for s in servers) + "]"
-    return servers if text == formatted else None
-
-
-def _parse_peers(peers: str) -> tuple[RaftServer, ...]:
-    """Return the servers in the list of peers that Nomad had before 0.5.5; all of them are voters."""
-    return tuple(RaftServer("Voter", peer, peer) for peer in peers.split(",", RAFT_SERVERS_LIMIT))
-
-
-_CONFIGURATIONS = {"raft.latest_configuration": _parse_configuration, "raft.raft_peers": _parse_peers}
-"""The stats that list the servers of the raft configuration, the preferred one first, each with its parser."""
-
-
-def _is_possible(servers: Sequence[RaftServer]) -> bool:
-    """Return whether raft would accept a configuration of these servers."""
-    # Raft itself refuses empty and duplicate IDs and addresses. A verdict must not count one server several times.
-    ids, addresses = {server.id for server in servers}, {server.address for server in servers}
-    has_duplicates = min(len(ids), len(addresses)) < len(servers)
-    has_valid_suffrages = {server.suffrage for server in servers} <= set(SUFFRAGES)
-    return (
-        not has_duplicates and "" not in ids | addresses and has_valid_suffrages and len(servers) <= RAFT_SERVERS_LIMIT
-    )
+    """Return the servers of the Raft configuration, or None if it is missing or any part of it is invalid."""
+    for path, parse in _CONFIGURATION_PARSERS.items():
+        if path not in texts:
+            continue
+        if not _has_value(path, texts[path]):
+            return None
+        servers = parse(texts[path])
+        if servers is None:
+            decoder.mark_invalid(f"stats.{path}")
+        return servers
+    return None
 
 
 def _decode_version(config: _Config, decoder: LenientDecoder) -> str:
     """Return the version with prerelease and metadata, such as ``1.11.0-beta.1`` or ``2.0.5+ent``."""
-    # An object since 0.6.1; before, a text with the prerelease beside it.
-    fields = _Version(config.version, config.version_prerelease)
     if bytes(config.version).startswith(b"{"):
         fields = decoder.read(config.version, _VERSION, "config.Version") or _Version()
-    version, prerelease, metadata = (
-        decoder.text(raw, "config.Version")
-        for raw in (fields.version, fields.version_prerelease, fields.version_metadata)
-    )
-    return version + (f"-{prerelease}" if prerelease else "") + (f"+{metadata}" if metadata else "")
+    else:
+        # Before Nomad 0.6.1, the version and the prerelease are two texts of the configuration.
+        fields = _Version(config.version, config.version_prerelease)
+    version = decoder.text(fields.version, "config.Version")
+    prerelease = decoder.text(fields.version_prerelease, "config.Version")
+    metadata = decoder.text(fields.version_metadata, "config.Version")
+    if prerelease:
+        version += f"-{prerelease}"
+    if metadata:
+        version += f"+{metadata}"
+    return version
 
 
-def _decode_bootstrap_expect(config: _Config, tag: str, decoder: LenientDecoder) -> int | None:
-    """Return ``bootstrap_expect`` from the configuration, else from the member's tag."""
+def _decode_pool(client: _Client, roles: frozenset[Role], decoder: LenientDecoder) -> str:
+    """Return the node pool of a client. A server has a section ``Client``, too, but belongs to no pool."""
+    if Role.CLIENT not in roles:
+        return ""
+    return decoder.text(client.node_pool, "config.Client.NodePool")
+
+
+def _decode_acl_enabled(config: _Config, decoder: LenientDecoder) -> bool | None:
+    acl = decoder.read(config.acl, _ENABLED, "config.ACL") or _Enabled()
+    return acl.enabled
+
+
+def _decode_bootstrap_expect(config: _Config, member: Member | None, decoder: LenientDecoder) -> int | None:
+    """Return ``bootstrap_expect`` from the configuration. If it is not set there, use the member's tag."""
     server = decoder.read(config.server, _SERVER_CONFIG, "config.Server") or _Server()
     expect = decoder.read(server.bootstrap_expect, INTEGER, "config.Server.BootstrapExpect")
-    return expect or (int(tag) if re.fullmatch(r"[0-9]{1,4}", tag) else None)
+    if expect:
+        return expect
+    if member and re.fullmatch(r"[0-9]{1,4}", member.expect):
+        return int(member.expect)
+    return None
 
 
 SELF = Source(

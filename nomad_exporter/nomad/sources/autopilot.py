@@ -12,7 +12,7 @@ from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.source import Source, TooMany
 
 SERVERS_LIMIT = 100
-"""Maximum number of servers; more than any raft configuration has. A longer answer is rejected."""
+"""Maximum number of servers, which is more than any real region has. A longer answer is rejected."""
 
 
 class _Body(msgspec.Struct, rename="pascal"):
@@ -37,7 +37,7 @@ _SERVER = Decoder(_Server)
 def decode(reply: Reply) -> Autopilot:
     """Decode a reply, with the servers sorted by name.
 
-    Raises ValueError or a msgspec error if the body has no verdict, and TooMany for more than ``SERVERS_LIMIT``
+    Raises ValueError or a msgspec error if the body lacks ``Healthy``, and TooMany for more than ``SERVERS_LIMIT``
     servers.
     """
     content = _BODY.decode(reply.body)
@@ -46,7 +46,7 @@ def decode(reply: Reply) -> Autopilot:
         raise TooMany(f"more than {SERVERS_LIMIT} servers")
     decoder = LenientDecoder()
     tolerance = decoder.read(content.failure_tolerance, INTEGER, "FailureTolerance")
-    # Raft has every ID and every address once; the labels of a series are the name and the address.
+    # Reject duplicates. Raft never lists an ID twice, and two servers with the same labels would be one series.
     servers: list[AutopilotServer] = []
     ids: set[str] = set()
     labels: set[tuple[str, str]] = set()
@@ -68,7 +68,7 @@ def decode(reply: Reply) -> Autopilot:
 
 
 def _decode_server(raw: msgspec.Raw, decoder: LenientDecoder) -> AutopilotServer | None:
-    """Decode one server; None if its ID or its health is missing."""
+    """Decode one server. Return None if its ID or its health is missing."""
     fields = decoder.read(raw, _SERVER, "Servers[]") or _Server()
     server_id = decoder.text(fields.id, "Servers[].ID")
     healthy = decoder.read(fields.healthy, BOOLEAN, "Servers[].Healthy")
@@ -97,7 +97,7 @@ AUTOPILOT = Source(
     permission="operator:read",
     verdicts=("quorum",),
     role=Role.SERVER,
-    # A server forwards the request to the leader, and responds only after seconds while there is none.
+    # A server forwards the request to the leader. Without a leader, it responds only after several seconds.
     needs_leader=True,
     optional=True,
 )

@@ -21,7 +21,9 @@ PATH = "/v1/agent/health"
 STALE_PATH = f"{PATH}?stale"
 
 MESSAGE_LIMIT = 500
-"""Maximum length of a check's message, in characters; a longer message is truncated."""
+"""Maximum length of a check's message, in characters. A longer message is truncated."""
+
+_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to reach the leader", has_partial_response=True)
 
 
 class _Check(msgspec.Struct):
@@ -38,20 +40,21 @@ _BODY = Decoder(_Body)
 
 
 def decode(reply: Reply) -> Health:
-    """Decode a reply, as the answer both with and without ``?stale``, whatever its content type.
+    """Decode a reply, whatever its content type. The result has this one answer as both ``plain`` and ``stale``.
 
     Raises ValueError or a msgspec error if the body has no check of any role.
     """
     content = _BODY.decode(reply.body)
-    checks = {
-        role: Check(check.ok, printable(check.message[:MESSAGE_LIMIT]))
-        for role, check in ((Role.CLIENT, content.client), (Role.SERVER, content.server))
-        if check is not None
-    }
+    checks = {}
+    for role, check in ((Role.CLIENT, content.client), (Role.SERVER, content.server)):
+        if check is not None:
+            checks[role] = Check(check.ok, printable(check.message[:MESSAGE_LIMIT]))
     if not checks:
         raise ValueError("no health check of a server or a client")
     answer = HealthAnswer(reply.status, checks)
-    return Health(plain=answer, stale=answer, leader_reachable=content.server.ok if content.server else None)
+    if content.server is None:
+        return Health(plain=answer, stale=answer)
+    return Health(plain=answer, stale=answer, leader_reachable=content.server.ok)
 
 
 def encode(checks: Mapping[Role, Check] | Mapping[str, Check]) -> bytes:
@@ -62,7 +65,7 @@ def encode(checks: Mapping[Role, Check] | Mapping[str, Check]) -> bytes:
 
 
 def _request(get: Get[Health], clock: Clock, seconds: float, _previous: Health | None) -> Health | Failure:
-    """Request ``?stale``, then, if the agent knows a leader, the health through the leader, under one deadline."""
+    """Request the health with ``?stale``. If the agent knows a leader, ask again without it, under one deadline."""
     # Nomad holds a plain request for five seconds if there is no leader, but responds to ?stale at once. So an
     # unhealthy ?stale is the result. A healthy ?stale only shows that the agent knows a leader, which may be dead.
     began = clock()
@@ -70,19 +73,19 @@ def _request(get: Get[Health], clock: Clock, seconds: float, _previous: Health |
     if isinstance(stale, Failure) or not stale.leader_reachable:
         return stale
     remaining = seconds - clock().since(began)
-    plain = get(PATH, remaining) if remaining > 0 else _NO_TIME_LEFT
+    if remaining <= 0:
+        return _NO_TIME_LEFT
+    plain = get(PATH, remaining)
     if not isinstance(plain, Failure):
         return replace(plain, stale=stale.stale)
-    # If the agent itself was slow, the leader had too little time to respond.
-    is_leader_at_fault = plain.reason is FailureReason.TIMEOUT and remaining >= seconds / 2
-    return _without_leader(stale.stale, seconds) if is_leader_at_fault else replace(plain, has_partial_response=True)
-
-
-_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to reach the leader")
+    # Blame the leader for a timeout only if it had at least half of the time. Otherwise, the agent itself was slow.
+    if plain.reason is FailureReason.TIMEOUT and remaining >= seconds / 2:
+        return _without_leader(stale.stale, seconds)
+    return replace(plain, has_partial_response=True)
 
 
 def _without_leader(stale: HealthAnswer, seconds: float) -> Health:
-    """Return the health of a server that knows a leader which did not respond in time."""
+    """Return the health of a server whose leader did not respond in time."""
     check = Check(ok=False, message=f"leader did not respond within {durations.text(seconds)}")
     return Health(HealthAnswer(500, {**stale.checks, Role.SERVER: check}), stale, leader_reachable=False)
 

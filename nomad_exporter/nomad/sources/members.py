@@ -1,10 +1,11 @@
-"""The source ``members``: the servers in gossip. The source ``self`` has one of these members, too."""
+"""The source ``members``: the servers in gossip. The source ``self`` has a server's own member, too."""
 
 from __future__ import annotations
 
 import msgspec
 from msgspec.json import Decoder
 
+from nomad_exporter.nomad.agent import join_host_port
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, LenientDecoder
 from nomad_exporter.nomad.models import MEMBER_STATUSES, Member, Members, Role
 from nomad_exporter.nomad.reply import Reply
@@ -12,13 +13,13 @@ from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources.source import Source, TooMany
 
 MEMBERS_LIMIT = 500
-"""Maximum number of members; a large federation has about a hundred servers. The others are left out."""
+"""Maximum number of members that are kept. A large federation has about a hundred servers."""
 
 LISTED_LIMIT = 2000
 """Maximum number of members that an answer lists. A longer answer is rejected."""
 
 REGIONS_LIMIT = 100
-"""Maximum number of regions whose members are counted; a region has three servers or more."""
+"""Maximum number of regions whose members are counted. A region has three servers or more."""
 
 
 class _Body(msgspec.Struct, rename="pascal"):
@@ -41,10 +42,10 @@ _MEMBER = Decoder(_Member)
 def decode(reply: Reply) -> Members:
     """Decode a reply, with the members sorted by name.
 
-    If there are more than ``MEMBERS_LIMIT`` members, those that are alive come first. Raises ValueError or a msgspec
-    error if the body has no list of members, and TooMany for more than ``LISTED_LIMIT`` members.
+    If there are more than ``MEMBERS_LIMIT`` members, the alive members are kept first.
+    Raises ValueError or a msgspec error if the body has no list of members, and TooMany for more than ``LISTED_LIMIT``.
     """
-    # An agent that is stopping returns null for the list. That is rejected too: it says nothing about the members.
+    # An agent that is stopping returns null for the list. That is an error, as it says nothing about the members.
     raw_members = _BODY.decode(reply.body).members
     if len(raw_members) > LISTED_LIMIT:
         raise TooMany(f"more than {LISTED_LIMIT} members")
@@ -56,22 +57,19 @@ def decode(reply: Reply) -> Members:
             decoder.mark_invalid("Members[]")
         else:
             members[member.name] = member
-    selected = sorted(members.values(), key=lambda member: (member.status != "alive", member.name))[:MEMBERS_LIMIT]
-    selected.sort(key=lambda member: member.name)
-    omitted = {
-        "members": len(members) - len(selected),
-        "regions": len({member.region for member in selected}) - REGIONS_LIMIT,
-    }
-    return Members(
-        tuple(selected),
-        tuple(decoder.invalid_fields),
-        {item: number for item, number in omitted.items() if number > 0},
-        is_partial=len(selected) < len(raw_members),
-    )
+    alive_first = sorted(members.values(), key=lambda member: (member.status != "alive", member.name))
+    kept = sorted(alive_first[:MEMBERS_LIMIT], key=lambda member: member.name)
+    regions = {member.region for member in kept}
+    omitted = {}
+    if len(members) > MEMBERS_LIMIT:
+        omitted["members"] = len(members) - MEMBERS_LIMIT
+    if len(regions) > REGIONS_LIMIT:
+        omitted["regions"] = len(regions) - REGIONS_LIMIT
+    return Members(tuple(kept), tuple(decoder.invalid_fields), omitted, is_partial=len(kept) < len(raw_members))
 
 
 def decode_member(raw: msgspec.Raw, decoder: LenientDecoder, field: str) -> Member | None:
-    """Decode one member; None if it has no name, as in ``self`` of an agent that is only a client."""
+    """Decode one member. Return None if it has no name, as in the answer of a client to ``self``."""
     fields = decoder.read(raw, _MEMBER, field) or _Member()
     name = decoder.text(fields.name, f"{field}.Name")
     if not name:
@@ -85,6 +83,7 @@ def decode_member(raw: msgspec.Raw, decoder: LenientDecoder, field: str) -> Memb
         name=name,
         status=_decode_status(fields.status, decoder, f"{field}.Status"),
         id=tag("id"),
+        # The tag "port" is the RPC port. The field "Port" is the port of gossip.
         address=_rpc_address(decoder.text(fields.addr, f"{field}.Addr"), tag("port")),
         region=tag("region"),
         datacenter=tag("dc"),
@@ -106,11 +105,10 @@ def _decode_status(raw: msgspec.Raw, decoder: LenientDecoder, field: str) -> str
 
 
 def _rpc_address(host: str, port: str) -> str:
-    """Return ``host:port`` in raft's notation; empty if either is empty."""
-    # The port is the tag ``port``, which is that of RPC; the field ``Port`` of a member is gossip's.
+    """Return ``host:port`` in Raft's notation, or an empty text if the host or the port is missing."""
     if not (host and port):
         return ""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return join_host_port(host, port)
 
 
 MEMBERS = Source(
@@ -120,6 +118,6 @@ MEMBERS = Source(
     body_limit=2 * MIB,  # An answer with 2000 members has 1.2 MB.
     permission="node:read",
     verdicts=("quorum",),
-    # A client forwards the request to a server, and does not respond while it reaches none.
+    # A client forwards the request to a server, and does not respond while it reaches no server.
     role=Role.SERVER,
 )

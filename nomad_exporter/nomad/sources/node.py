@@ -1,4 +1,4 @@
-"""One node of the list of nodes, for what the list does not tell. Only discovery requests it."""
+"""The details of one node that the list of nodes lacks. Only discovery requests them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from urllib.parse import quote
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.nomad.agent import Address, advertised_address
+from nomad_exporter.nomad.agent import Address, Scheme, advertised_address
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources.source import Source
 
@@ -19,9 +19,9 @@ class NodeDetails:
     """The answer to ``GET /v1/node/ID``."""
 
     address: Address | None = None
-    """That of its HTTP API; None if it is not usable."""
+    """The address of the node's HTTP API, or None if the node advertises no usable address."""
     status_updated: float = 0.0
-    """When its status last changed, in Unix time."""
+    """When the node's status last changed, in Unix time."""
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
 
@@ -37,7 +37,8 @@ _BODY = Decoder(_Body)
 
 def _decode(reply: Reply) -> NodeDetails:
     node = _BODY.decode(reply.body)
-    return NodeDetails(advertised_address("https" if node.has_tls else "http", node.address), node.status_updated)
+    scheme: Scheme = "https" if node.has_tls else "http"
+    return NodeDetails(advertised_address(scheme, node.address), node.status_updated)
 
 
 def node_details(node_id: str) -> Source[NodeDetails]:

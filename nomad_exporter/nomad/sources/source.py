@@ -103,7 +103,7 @@ class Source(Generic[A]):
         except TooMany as error:
             return Failure(FailureReason.TOO_LARGE, str(error))
         except NoLeader:
-            return Failure(FailureReason.STATUS, "the server knows no leader", is_void=True)
+            return Failure(FailureReason.STATUS, "the server knows no leader", is_leaderless=True)
         except ERRORS as error:
             if reply.status != 200:
                 return classify_status(reply)

@@ -103,9 +103,9 @@ def test_sources_of_few_agents_are_left_out_if_never_polled() -> None:
     assert [state.source for state in Snapshot(AGENT).source_states] == [HEALTH, SELF, MEMBERS]
 
 
-def test_void_failure_is_only_counted() -> None:
-    void = Failure(FailureReason.STATUS, "the server knows no leader", is_void=True)
-    state = after(reading(NODES), reading(NODES, void, at=5))[NODES]
+def test_failure_without_a_leader_is_only_counted() -> None:
+    leaderless = Failure(FailureReason.STATUS, "the server knows no leader", is_leaderless=True)
+    state = after(reading(NODES), reading(NODES, leaderless, at=5))[NODES]
 
     assert (state.failure, state.answered, state.polls, state.failures) == (None, START, 2, 1)
 

@@ -1,70 +1,64 @@
-"""The validity of tokens: that of a workload identity is in the token, any other is requested."""
+"""The validity of the exporter's tokens: one request for each token and cluster."""
 
 from __future__ import annotations
 
-import base64
-import json
-
 import pytest
 
+from nomad_exporter.nomad import tokens as tokens_module
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.nomad.tokens import PATH, Validity, is_identity, read_identity, request_validity
-from tests.support.answers import REFUSED, FakeWire
+from nomad_exporter.nomad.token_validity import PATH
+from nomad_exporter.nomad.tokens import RETRY_SECONDS, Tokens
+from tests.support.answers import REFUSED, FakeClock, FakeWire
 
-UUID = Secret("4f4a2b50-0000-4000-8000-000000000000")
-
-
-def identity(payload: bytes) -> Secret:
-    return Secret(f"e30.{base64.urlsafe_b64encode(payload).decode().rstrip('=')}.signature")
+ONE, OTHER = Secret("one"), Secret("other")
+EXPIRING = Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "ExpirationTime": "2026-12-21T01:00:00Z"}')
 
 
-def test_only_a_workload_identity_is_a_web_token() -> None:
-    assert is_identity(identity(b"{}"))
-    assert not is_identity(UUID)
+@pytest.mark.parametrize("reply", [EXPIRING, Reply(404, b"")], ids=["expiring", "not known"])
+def test_each_token_of_a_cluster_is_requested_once(reply: Reply) -> None:
+    clock, wire = FakeClock(), FakeWire({PATH: reply})
+    tokens = Tokens(clock)
+    keys = [("east", ONE), ("east", ONE), ("west", ONE), ("east", OTHER)]
+    first = [tokens.find(cluster, token, wire.get, 4.0) for cluster, token in keys]
+    clock.advance(RETRY_SECONDS)
 
-
-@pytest.mark.parametrize(
-    ("payload", "validity"),
-    [
-        (b'{"iat": 1000, "exp": 4600, "sub": "global:default:nomad-exporter"}', Validity(1000, 4600)),
-        (b'{"iat": 1000}', None),
-        (b'{"iat": "soon", "exp": "never"}', None),
-        (b"no JSON", None),
-        (b"\xff", None),
-        (b"", None),
-    ],
-)
-def test_workload_identity_claims_its_end(payload: bytes, validity: Validity | None) -> None:
-    assert read_identity(identity(payload)) == validity
-
-
-def test_text_with_two_dots_is_no_error() -> None:
-    assert read_identity(Secret("a.é?.b")) is None
-
-
-CREATED = "2026-12-21T00:00:00.123456789Z"
+    assert [tokens.find(cluster, token, wire.get, 4.0) for cluster, token in keys] == first
+    assert wire.paths == [PATH] * 3
 
 
 @pytest.mark.parametrize(
-    ("reply", "seconds"),
+    "failure",
     [
-        (Reply(200, json.dumps({"CreateTime": CREATED, "ExpirationTime": "2026-12-22T00:00:00Z"}).encode()), 86400),
-        (Reply(200, json.dumps({"CreateTime": CREATED, "ExpirationTime": None}).encode()), None),
-        (Reply(200, json.dumps({"CreateTime": CREATED}).encode()), None),
-        (Reply(200, b'{"CreateTime": 5, "ExpirationTime": 6}'), None),
-        (Reply(200, b"<html>"), None),
-        (Reply(404, b"ACL token not found"), None),
+        pytest.param(REFUSED, id="no response"),
+        pytest.param(Reply(500, b"No cluster leader"), id="no leader"),
+        pytest.param(Reply(429, b"Your IP is issuing too many concurrent connections"), id="rate limit"),
+        pytest.param(Reply(403, b"Permission denied"), id="forbidden"),
+        pytest.param(Reply(401, b""), id="password of a proxy"),
+        pytest.param(Reply(307, b""), id="redirect"),
     ],
-    ids=["with an end", "without", "before Nomad 1.4", "other types", "page", "not known"],
 )
-def test_servers_know_the_end_of_any_other_token(reply: Reply, seconds: float | None) -> None:
-    validity = request_validity(FakeWire({PATH: reply}).get, 1.0)
+def test_failed_request_is_repeated_later(failure: Reply | Failure) -> None:
+    replies: dict[str, Reply | Failure] = {PATH: failure}
+    clock, wire = FakeClock(), FakeWire(replies)
+    tokens = Tokens(clock)
+    assert [tokens.find("east", ONE, wire.get, 4.0) for _ in range(2)] == [None, None]
 
-    assert not isinstance(validity, Failure)
-    assert (validity and round(validity.seconds)) == seconds
+    replies[PATH] = EXPIRING
+    clock.advance(RETRY_SECONDS)
+    validity = tokens.find("east", ONE, wire.get, 4.0)
+
+    assert validity
+    assert validity.seconds == 3600
+    assert wire.requests == [(PATH, 1.0)] * 2
 
 
-def test_no_response_is_a_failure() -> None:
-    assert request_validity(FakeWire({PATH: REFUSED}).get, 1.0) == REFUSED
+def test_oldest_tokens_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tokens_module, "MAX_TOKENS", 2)
+    wire = FakeWire({PATH: EXPIRING})
+    tokens = Tokens(FakeClock())
+    for name in ("a", "b", "c", "c", "b", "a"):
+        tokens.find("east", Secret(name), wire.get, 4.0)
+
+    assert wire.paths == [PATH] * 4

@@ -112,7 +112,7 @@ def test_whole_list_of_an_old_version_needs_no_other_page() -> None:
 def test_list_without_a_leader_says_nothing() -> None:
     failure = poll(FakeWire({FIRST_PAGE: recorded("workloads-no-leader/candidate/nodes-stale.json")}))
 
-    assert (failure.reason, failure.is_void) == (FailureReason.STATUS, True)
+    assert (failure.reason, failure.is_leaderless) == (FailureReason.STATUS, True)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,87 @@
+"""When an ACL token expires. A workload identity contains that time. For other tokens, the servers are asked."""
+
+from __future__ import annotations
+
+import base64
+from datetime import datetime
+from typing import NamedTuple
+
+import msgspec
+from msgspec.json import Decoder
+
+from nomad_exporter.nomad.agent import Secret
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.sizes import KIB
+
+# With ?stale, the server that responds needs no leader.
+PATH = "/v1/acl/token/self?stale"
+
+
+class Validity(NamedTuple):
+    """When a token was issued and when it expires, in Unix time."""
+
+    issued: float
+    expires: float
+
+    @property
+    def seconds(self) -> float:
+        """The whole time for which the token is valid."""
+        return self.expires - self.issued
+
+
+class _Claims(msgspec.Struct):
+    iat: float
+    exp: float
+
+
+class _Token(msgspec.Struct, rename="pascal"):
+    create_time: datetime
+    expiration_time: datetime | None = None
+
+
+_CLAIMS = Decoder(_Claims)
+_TOKEN = Decoder(_Token)
+
+
+def is_identity(token: Secret) -> bool:
+    """Return whether a token is a workload identity, which is a JSON Web Token."""
+    return token.reveal().count(".") == 2
+
+
+def read_identity(token: Secret) -> Validity | None:
+    """Return the validity that a workload identity claims, or None if it has no such claims."""
+    payload = token.reveal().split(".")[1]
+    padding = "=" * (-len(payload) % 4)  # A JSON Web Token omits the padding of base64.
+    try:
+        claims = _CLAIMS.decode(base64.urlsafe_b64decode(payload + padding))
+    except (ValueError, msgspec.MsgspecError):
+        return None
+    return Validity(claims.iat, claims.exp)
+
+
+def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
+    """Request the validity of the token that ``send`` sends.
+
+    Return None if the token does not expire, or if the agent does not know the token. Any status other than 200 and 404
+    is a failure, because a retry may succeed after an election or a rate limit.
+    """
+    reply = send(PATH, seconds, 64 * KIB)
+    if isinstance(reply, Failure):
+        return reply
+    if reply.status == 404:
+        return None
+    if reply.status != 200:
+        return Failure(FailureReason.STATUS, f"HTTP {reply.status}")
+    return _decode(reply)
+
+
+def _decode(reply: Reply) -> Validity | None:
+    """Return the validity in a reply. The body also contains the token itself, so no other field is decoded."""
+    try:
+        token = _TOKEN.decode(reply.body)
+    except msgspec.MsgspecError:
+        return None
+    if token.expiration_time is None:
+        return None
+    return Validity(token.create_time.timestamp(), token.expiration_time.timestamp())
