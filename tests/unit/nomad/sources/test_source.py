@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from itertools import product
 from typing import Any
 
 import pytest
@@ -171,15 +172,63 @@ def test_failure_never_quotes_the_body(source: Source[Any], status: int, body: s
     assert SECRET not in failure.detail
 
 
+MARK = b"5ecret"
+"""A part of every drawn text. No failure and no name of an invalid field may contain it."""
+
+MARKED_TEXTS = st.builds(lambda before, after: before + MARK + after, st.binary(max_size=5), st.binary(max_size=5))
+
+JSON_BODIES = (
+    b"{}",
+    b"[]",
+    b'{"server": {"ok": true, "message": "%s"}}',
+    b'{"server": {"ok": "%s"}}',
+    b'{"stats": {"nomad": {"%s": 1, "leader": "%s"}}}',
+    b'{"Members": [{"Name": "s1", "Status": "%s"}]}',
+    b'{"Healthy": true, "Servers": ["%s"]}',
+    b'[{"ID": "a", "Name": "c1", "Status": "%s"}]',
+)
+"""Bodies that pass the first checks of one source each, so that its other checks are reached."""
+
+HEADERS = st.fixed_dictionaries(
+    {},
+    optional={
+        b"x-nomad-index": MARKED_TEXTS | st.just(b"7"),
+        b"x-nomad-knownleader": MARKED_TEXTS | st.sampled_from([b"true", b"false"]),
+        b"x-nomad-nexttoken": MARKED_TEXTS,
+        b"content-type": MARKED_TEXTS,
+        b"location": MARKED_TEXTS,
+    },
+)
+
+REASONS_OF_A_REPLY = {
+    FailureReason.DECODE,
+    FailureReason.GATEWAY,
+    FailureReason.PROXY,
+    FailureReason.REDIRECT,
+    FailureReason.STATUS,
+    FailureReason.UNAUTHORIZED,
+}
+
+
 @every_source
 @given(
     status=st.integers(min_value=100, max_value=599),
-    body=st.binary()
-    | st.sampled_from([b"{}", b"[]", b'{"server": {"ok": true}}', b'{"Members": []}', b'{"Healthy": true}']),
+    other_body=MARKED_TEXTS | st.binary(),
+    headers=HEADERS,
 )
 @settings(deadline=None)
-def test_every_reply_is_an_answer_or_a_failure(source: Source[Any], status: int, body: bytes) -> None:
-    outcome = source.read(Reply(status, body))
+def test_every_reply_is_an_answer_or_a_failure(
+    source: Source[Any], status: int, other_body: bytes, headers: dict[bytes, bytes]
+) -> None:
+    # A drawn status is hardly ever 200, and drawn bytes are hardly ever JSON. So each example also tries those.
+    bodies = [other_body, *(body.replace(b"%s", MARK) for body in JSON_BODIES)]
+    for reply_status, body in product({status, *source.statuses}, bodies):
+        outcome = source.read(Reply(reply_status, body, headers))
 
-    assert isinstance(outcome, Failure) or isinstance(outcome.invalid_fields, tuple)
-    assert status in source.statuses or isinstance(outcome, Failure)
+        if isinstance(outcome, Failure):
+            assert outcome.reason in REASONS_OF_A_REPLY
+            assert outcome.detail
+            assert MARK.decode() not in repr(outcome)
+        else:
+            assert reply_status in source.statuses
+            assert MARK.decode() not in repr(outcome.invalid_fields)
