@@ -20,7 +20,8 @@ from nomad_exporter.server.listen import CannotListen, Listen, address_of, inher
 from nomad_exporter.server.protocol import limited_protocol
 from nomad_exporter.server.uvicorn import Listener
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
-from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, build_routes, responder
+from nomad_exporter.web.responder import responder
+from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, build_routes
 from nomad_exporter.web.site import Site
 
 PROBE_SHARE = 1 / 3

@@ -1,4 +1,4 @@
-"""Timelines: since when an agent or a cluster is in its state, and how bad it was in each minute of the last hour."""
+"""Timelines: when the state of an agent or a cluster began, and its worst tone in each minute of the last hour."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ MINUTES = 60
 """How many minutes a timeline reaches back."""
 
 START_SECONDS = 60.0
-"""How long a first state must be unknown to count."""
+"""An unknown first state is forgotten if it ends within this time. At the start, evidence is missing for a while."""
 
 
 LEVELS: Sequence[Tone | None] = (None, *reversed(Tone))
-"""What the byte of a minute means: nothing was seen, or the worst tone of the minute."""
+"""The meaning of the byte of a minute: 0 if nothing was seen, and a higher number for a worse tone."""
 
 _NOTHING = bytes(MINUTES)
 
@@ -28,34 +28,43 @@ class Timeline:
     state: str = ""
     tone: Tone | None = None
     since: Instant | None = None
-    """When the ``state`` began; None if nothing was seen yet."""
+    """When the ``state`` began. None if nothing was seen yet."""
     past: bytes = _NOTHING
-    """The minutes until then."""
+    """The hour that ended at ``since``, as ``minutes`` returned it."""
 
-    def after(self, state: str, tone: Tone | None, now: Instant) -> Timeline:
-        """Return the timeline with the state of this instant; without a ``tone``, nothing was seen."""
-        if tone is None or (state, tone) == (self.state, self.tone):
+    def after(self, state: str, tone: Tone, now: Instant) -> Timeline:
+        """Return the timeline after ``state`` was seen at this instant."""
+        if (state, tone) == (self.state, self.tone):
             return self
-        # At the start, evidence is missing for some seconds.
-        is_start = self.tone is Tone.UNKNOWN and not self.has_beginning and now.since(self.since or now) < START_SECONDS
-        return Timeline(state, tone, now, _NOTHING if is_start else self.minutes(now))
+        if self._is_starting(now):
+            return Timeline(state, tone, now)
+        return Timeline(state, tone, now, self.minutes(now))
+
+    def _is_starting(self, now: Instant) -> bool:
+        """Return whether the timeline has only an unknown first state that is younger than ``START_SECONDS``."""
+        if self.since is None or self.tone is not Tone.UNKNOWN or self.has_beginning:
+            return False
+        return now.since(self.since) < START_SECONDS
 
     def minutes(self, now: Instant) -> bytes:
-        """Return the last hour, a byte a minute, the oldest first; ``LEVELS`` has the meaning of a byte."""
+        """Return the last hour with one byte for each minute, the oldest first. ``LEVELS`` explains the bytes."""
         if self.since is None:
             return self.past
         level = LEVELS.index(self.tone)
         passed = min(_minute(now) - _minute(self.since), MINUTES)
-        return (self.past[:-1] + bytes([max(self.past[-1], level)]) + bytes([level]) * passed)[-MINUTES:]
+        # The minute in which the state began is shared with the previous state. The worse tone counts.
+        shared_minute = bytes([max(self.past[-1], level)])
+        later_minutes = bytes([level]) * passed
+        return (self.past[:-1] + shared_minute + later_minutes)[-MINUTES:]
 
     @property
     def has_beginning(self) -> bool:
-        """Whether the exporter saw the state begin; otherwise the state may be older than the exporter."""
+        """Whether the exporter saw the state begin. If not, the state may be older than the exporter."""
         return any(self.past)
 
 
 UNSEEN = Timeline()
-"""The timeline of what was not seen yet."""
+"""The timeline of an agent or a cluster that has not been seen yet."""
 
 
 def _minute(at: Instant) -> int:

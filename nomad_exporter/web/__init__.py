@@ -1,1 +1,1 @@
-"""The HTTP pages: pure functions of the store, the request and the instant."""
+"""The HTTP paths. Each handler makes its response from the site, the request and the current instant."""

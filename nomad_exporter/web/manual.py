@@ -1,4 +1,7 @@
-"""The pages that say what to do: about each reason, and about each alert."""
+"""``/reasons`` and ``/runbooks``: what to do about each reason, and about each alert.
+
+``make docs`` generates ``runbooks.md`` and ``runbooks.html`` of this package from ``docs/runbooks.md``.
+"""
 
 from __future__ import annotations
 
@@ -14,67 +17,85 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, Remedy
 from nomad_exporter.server.http import HTTPError, Request, Response, text
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.site import Site
-from nomad_exporter.web.templates import render_html
+from nomad_exporter.web.templates import accepts_html, render_html
 
 SECTIONS: Mapping[str, Mapping[Any, ReasonRow | Remedy]] = {
     "Reasons of verdicts": VERDICT_REASONS,
     "Reasons of failed polls": FAILURE_REASONS,
 }
-"""All reasons, as in docs/troubleshooting.md."""
+"""All reasons, by the heading of their section. ``docs/troubleshooting.md`` has the same sections."""
 
 
 def reasons(_: Site, request: Request, __: Instant) -> Response:
     """Return all reasons: HTML for browsers, text for other clients."""
-    return _reasons_page("text/html" in request.headers.get("accept", "")).with_header("Vary", "Accept")
-
-
-@cache
-def _reasons_page(is_html: bool) -> Response:
-    if is_html:
-        return render_html("reasons.html", sections=SECTIONS)
-    lines = []
-    for title, rows in SECTIONS.items():
-        lines += [f"{title}:", *(f"  {reason}: {row.meaning} Remedy: {row.remedy}" for reason, row in rows.items()), ""]
-    return Response(200, "\n".join(lines).encode())
-
-
-# Runbooks. ``make docs`` writes their text and HTML from docs/runbooks.md.
-
-
-def runbooks(_: Site, request: Request, __: Instant) -> Response:
-    """Return the runbooks of all alerts, or with ``?alert=NAME`` of one: HTML for browsers, Markdown for other clients.
-
-    Raises HTTPError for an unknown alert.
-    """
-    alert = _alert(request.query_params.get("alert", [""])[0])
-    if "text/html" not in request.headers.get("accept", ""):
-        page = Response(200, (_sections()[alert] if alert else _read("runbooks.md")).encode())
-    elif alert:
-        page = text(302, f"see runbooks#{alert}", {"Location": f"runbooks#{alert}"})
-    else:
-        page = _html()
+    page = _reasons_html() if accepts_html(request) else _reasons_text()
     return page.with_header("Vary", "Accept")
 
 
-def _alert(name: str) -> str:
-    """Return the name of an alert as the runbooks have it, empty if none is selected. Raises HTTPError if unknown."""
-    names = {known.lower(): known for known in _sections()}
-    if name and name.lower() not in names:
-        closest = get_close_matches(name.lower(), names, n=1, cutoff=0.3)
-        raise HTTPError(404, f"unknown alert {name!r} (closest: {names[closest[0]] if closest else 'none'})")
-    return names[name.lower()] if name else ""
+@cache
+def _reasons_html() -> Response:
+    return render_html("reasons.html", sections=SECTIONS)
 
 
 @cache
-def _html() -> Response:
+def _reasons_text() -> Response:
+    lines = []
+    for title, rows in SECTIONS.items():
+        lines.append(f"{title}:")
+        for reason, row in rows.items():
+            lines.append(f"  {reason}: {row.meaning} Remedy: {row.remedy}")
+        lines.append("")
+    return Response(200, "\n".join(lines).encode())
+
+
+def runbooks(_: Site, request: Request, __: Instant) -> Response:
+    """Return the runbooks of all alerts: HTML for browsers, Markdown for other clients.
+
+    ``?alert=NAME`` selects one runbook. Raises HTTPError for an unknown alert.
+    """
+    alert = _selected_alert(request)
+    is_html = accepts_html(request)
+    if alert and is_html:
+        page = text(302, f"see runbooks#{alert}", {"Location": f"runbooks#{alert}"})
+    elif is_html:
+        page = _runbooks_html()
+    elif alert:
+        page = Response(200, _runbooks_by_alert()[alert].encode())
+    else:
+        page = Response(200, _read("runbooks.md").encode())
+    return page.with_header("Vary", "Accept")
+
+
+def _selected_alert(request: Request) -> str:
+    """Return the alert in ``?alert``, spelled as in the runbooks, or an empty text if the request names none.
+
+    The case of the name is ignored. Raises HTTPError for an unknown alert.
+    """
+    name = request.query_params.get("alert", [""])[0]
+    if not name:
+        return ""
+    alerts = {alert.lower(): alert for alert in _runbooks_by_alert()}
+    if name.lower() in alerts:
+        return alerts[name.lower()]
+    matches = get_close_matches(name.lower(), alerts, n=1, cutoff=0.3)
+    closest = alerts[matches[0]] if matches else "none"
+    raise HTTPError(404, f"unknown alert {name!r} (closest: {closest})")
+
+
+@cache
+def _runbooks_html() -> Response:
     return render_html("runbooks.html", runbooks=_read("runbooks.html"))
 
 
 @cache
-def _sections() -> Mapping[str, str]:
-    """Return the section of each alert, by its name."""
-    sections = re.split(r"^(?=## )", _read("runbooks.md"), flags=re.MULTILINE)
-    return {found[1]: section for section in sections if (found := re.match(r"## (\w+)\n", section))}
+def _runbooks_by_alert() -> Mapping[str, str]:
+    """Return the Markdown section of each alert, by the name of the alert."""
+    sections = {}
+    for section in re.split(r"^(?=## )", _read("runbooks.md"), flags=re.MULTILINE):
+        heading = re.match(r"## (\w+)\n", section)
+        if heading:
+            sections[heading[1]] = section
+    return sections
 
 
 @cache

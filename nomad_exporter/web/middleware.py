@@ -1,4 +1,4 @@
-"""What surrounds the pages: each function returns what responds as ``respond`` does, with one addition."""
+"""Middleware: each function wraps a ``Respond`` function and adds one behaviour to it."""
 
 from __future__ import annotations
 
@@ -14,11 +14,13 @@ from nomad_exporter.server.http import JSON, Request, Respond, Response, text
 from nomad_exporter.web.scrape import scrape_key
 
 PUBLIC_KEYS = ("verdict", "ok", "reason")
-"""What a probe may know: no names, no numbers and no messages."""
+"""The keys of a JSON response that are served at the addresses for probes. They reveal no name, number or message."""
 
 
 def with_prefix(respond: Respond, prefix: str) -> Respond:
-    """Serve all paths below ``prefix``, which is empty or like ``/nomad``; redirect ``/`` to it."""
+    """Serve all paths below a ``prefix`` such as ``/nomad``, and redirect ``/`` there. The prefix may be empty."""
+    if not prefix:
+        return respond
 
     async def respond_below(request: Request) -> Response:
         if request.path in ("/", prefix):
@@ -27,14 +29,17 @@ def with_prefix(respond: Respond, prefix: str) -> Respond:
             return text(404, f"not found; all paths begin with {prefix}/")
         return await respond(replace(request, path=request.path.removeprefix(prefix)))
 
-    return respond_below if prefix else respond
+    return respond_below
 
 
 def with_limit(respond: Respond, path: str, limit: int) -> Respond:
-    """Refuse scrapes of named agents at ``path`` while ``limit`` others are being answered; 0 is no limit.
+    """Limit the concurrent scrapes of named agents at ``path``, and reject further scrapes with 503.
 
-    Equal requests count once. Scrapes of all agents are never refused: they are equal, so they share a response.
+    A ``limit`` of 0 means no limit. Equal scrapes count once, because they share a response. For the same reason,
+    scrapes of all agents are never rejected.
     """
+    if not limit:
+        return respond
     running: Counter[Hashable] = Counter()
 
     async def respond_within_limit(request: Request) -> Response:
@@ -51,34 +56,38 @@ def with_limit(respond: Respond, path: str, limit: int) -> Respond:
             if not running[key]:
                 del running[key]
 
-    return respond_within_limit if limit else respond
+    return respond_within_limit
 
 
 def with_metrics(respond: Respond, paths: Collection[str], metrics: SelfMetrics, clock: Callable[[], float]) -> Respond:
-    """Count the requests by path, and the time that they take; all others than ``paths`` count as one."""
+    """Count the requests and their durations by path. A path that is not in ``paths`` counts as "other"."""
 
     async def respond_and_count(request: Request) -> Response:
-        began, code = clock(), 500  # The response to an exception.
+        path = request.path if request.path in paths else "other"
+        began = clock()
+        code = 500  # The server responds with 500 if ``respond`` raises an exception.
         metrics.requests.in_flight += 1
         try:
             response = await respond(request)
             code = response.status_code
         finally:
             metrics.requests.in_flight -= 1
-            metrics.requests.count(request.path if request.path in paths else "other", code, clock() - began)
+            metrics.requests.count(path, code, clock() - began)
         return response
 
     return respond_and_count
 
 
 def without_details(respond: Respond) -> Respond:
-    """Reduce each response to its status, and to ``PUBLIC_KEYS`` if it is JSON."""
+    """Reduce a JSON body to ``PUBLIC_KEYS``, and replace any other body by the reason phrase of the HTTP status."""
 
     async def respond_briefly(request: Request) -> Response:
         response = await respond(request)
-        if response.media_type != JSON:
-            return response._replace(body=f"{responses.get(response.status_code, '')}\n".encode())
-        return response._replace(body=json.dumps(_public(json.loads(response.body))).encode() + b"\n")
+        if response.media_type == JSON:
+            body = json.dumps(_public(json.loads(response.body)))
+        else:
+            body = responses.get(response.status_code, "")
+        return response._replace(body=f"{body}\n".encode())
 
     return respond_briefly
 
@@ -86,4 +95,6 @@ def without_details(respond: Respond) -> Respond:
 def _public(report: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the public entries of a verdict, or of each role in an answer of the health bridge."""
     entries = {key: report[key] for key in PUBLIC_KEYS if key in report}
-    return entries or {role: _public(check) for role, check in report.items()}
+    if entries:
+        return entries
+    return {role: _public(check) for role, check in report.items()}

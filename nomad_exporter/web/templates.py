@@ -11,14 +11,19 @@ from typing import TYPE_CHECKING, Any
 
 from nomad_exporter import __version__
 from nomad_exporter.base.text import printable
-from nomad_exporter.server.http import HTML, Response
+from nomad_exporter.server.http import HTML, Request, Response
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
 
+def accepts_html(request: Request) -> bool:
+    """Return whether the client asks for HTML, as a browser does and curl does not."""
+    return "text/html" in request.headers.get("accept", "")
+
+
 def render_html(template: str, **values: Any) -> Response:
-    """Return the response with a page; every value in it is escaped."""
+    """Render a template into a response. All ``values`` are escaped."""
     page = _environment().get_template(template).render(style=_style(), version=__version__, **values)
     return Response(200, page.encode(), HTML, _security_headers(_style()))
 
@@ -30,7 +35,7 @@ def _style() -> str:
 
 @cache
 def _environment() -> Environment:
-    # Loaded with the first page, as few exporters serve one: the library takes 4 MB and 60 ms.
+    # The import takes 4 MB and 60 ms, and few exporters ever serve HTML. So it waits for the first page.
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
     return Environment(
@@ -45,13 +50,13 @@ def _environment() -> Environment:
 
 
 def _finalize(value: object) -> object:
-    """Return the value of an expression without characters that reorder the text around them."""
+    """Replace the control characters in the value of a template expression. They could reorder the text around them."""
     return printable(value) if type(value) is str else value
 
 
 @cache
 def _security_headers(style: str) -> Mapping[str, str]:
-    """Return the headers that allow this style: no script, no other source, no frame."""
+    """Return the headers that allow this inline style sheet, and forbid scripts, external resources and framing."""
     digest = base64.b64encode(hashlib.sha256(style.encode()).digest()).decode()
     policy = (
         f"default-src 'none'; style-src 'sha256-{digest}'; img-src data:; form-action 'none'; base-uri 'none'; "

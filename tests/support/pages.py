@@ -23,7 +23,7 @@ from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.server.http import Request, Respond, Response
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.web.routes import responder
+from nomad_exporter.web.responder import responder
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent
 from tests.support.recordings import Situation, situation

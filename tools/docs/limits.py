@@ -18,7 +18,7 @@ from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
-from nomad_exporter.web import routes
+from nomad_exporter.web import management, responder
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,10 +126,10 @@ LIMITS = (
         "a third",
         "as above, apart from the others",
     ),
-    Limit("parameters in a query", str(routes.MAX_PARAMETERS), "400"),
+    Limit("parameters in a query", str(responder.MAX_PARAMETERS), "400"),
     Limit(
         "time that a client waits for a reload",
-        durations.text(routes.RELOAD_SECONDS),
+        durations.text(management.RELOAD_SECONDS),
         "503; the reload goes on",
     ),
     Limit(

@@ -1,1 +1,1 @@
-"""The status page on ``/``: what it shows as values, and its HTML and text forms."""
+"""The status page at ``/``: its content as values, and the rendering of these values as HTML and as text."""

@@ -1,10 +1,10 @@
-"""What the status page shows: clusters, and agents by state and problem, the worst first."""
+"""The content of the status page: the clusters, and the agents grouped by state and problem, the worst first."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -12,6 +12,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
@@ -21,12 +22,12 @@ from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, ag
 from nomad_exporter.web.status.strips import agent_strip, cluster_strip
 
 MAX_ROWS = 25
-"""How many agents of a group are listed; the others are counted."""
+"""How many agents of a group are listed. The rest are only counted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """Which agents the page lists: those of any of these clusters, roles and states; empty for all."""
+    """The filters of the page. An agent must match one value of each filter. An empty filter matches every agent."""
 
     clusters: frozenset[str] = frozenset()
     roles: frozenset[Role] = frozenset()
@@ -41,20 +42,23 @@ class Selection:
         return not self.states or state in self.states
 
     def includes(self, snapshot: Snapshot) -> bool:
-        """Return whether cluster and role of an agent are selected."""
-        return self.has_cluster(snapshot.agent.cluster) and (not self.roles or bool(self.roles & snapshot.known_roles))
+        """Return whether the cluster and a role of an agent are selected. The state is not considered."""
+        if not self.has_cluster(snapshot.agent.cluster):
+            return False
+        return not self.roles or not self.roles.isdisjoint(snapshot.known_roles)
 
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The agents of one state whose first problem has the same reason and remedy, if they have a problem."""
+    """Agents with the same state, whose first problems have the same reason and remedy."""
 
     state: AgentState
     problem: Explanation | None
+    """The first problem of the first agent. None if the agents have no problem."""
     total: int
-    """The number of these agents."""
+    """The number of agents in the group."""
     rows: tuple[AgentRow, ...]
-    """The rows of the first of them."""
+    """The rows of the listed agents, which may be fewer than ``total``."""
 
     @property
     def tone(self) -> Tone:
@@ -64,59 +68,85 @@ class Group:
 
 @dataclass(frozen=True, slots=True)
 class Overview:
-    """The content of the status page; ``counts`` are the numbers of agents by state, whichever are selected."""
+    """The content of the status page."""
 
     counts: Mapping[AgentState, int]
+    """The numbers of agents by state, in the selected clusters and roles. The filter by state does not apply."""
     clusters: tuple[ClusterRow, ...]
     groups: tuple[Group, ...]
     notes: tuple[str, ...] = ()
-    """What fails in discovery, and whom it refuses."""
+    """Sentences about the failures of discovery, and about the agents that discovery has refused."""
     gap: str = ""
-    """Which cluster is not discovered; empty if all are."""
+    """A sentence that names the clusters whose agents are not discovered. Empty if there are none."""
 
     @property
     def total(self) -> int:
-        """The number of agents of the selected clusters and roles."""
+        """The number of agents in the selected clusters and roles."""
         return sum(self.counts.values())
 
     @property
     def tone(self) -> Tone:
-        """The colour of the page: that of the worst cluster; single agents are a warning, unless none is live."""
-        discovery = Tone.UNKNOWN if self.gap else Tone.WARN if self.notes else Tone.OK
-        return min((self._agents_tone, discovery, *(row.tone for row in self.clusters)), key=list(Tone).index)
+        """The colour of the page: the worst colour among the agents, the discovery and the clusters."""
+        cluster_tones = [row.tone for row in self.clusters]
+        return min(self._agents_tone, self._discovery_tone, *cluster_tones, key=_rank)
+
+    @property
+    def _discovery_tone(self) -> Tone:
+        if self.gap:
+            return Tone.UNKNOWN
+        return Tone.WARN if self.notes else Tone.OK
 
     @property
     def _agents_tone(self) -> Tone:
-        without_agents = Tone.OK if any(row.status for row in self.clusters) else Tone.UNKNOWN
-        worst = next((state.tone for state in AgentState if self.counts[state]), without_agents)
-        is_some_live = self.counts[AgentState.NOT_LIVE] < self.total
-        return Tone.WARN if worst is Tone.BAD and is_some_live else worst
+        """The colour of the worst agent. Dead agents are only a warning, unless all agents are dead."""
+        worst = self._worst_state
+        if worst is None:
+            has_status = any(row.status for row in self.clusters)
+            return Tone.OK if has_status else Tone.UNKNOWN
+        if worst.tone is Tone.BAD and self.counts[AgentState.NOT_LIVE] < self.total:
+            return Tone.WARN
+        return worst.tone
+
+    @property
+    def _worst_state(self) -> AgentState | None:
+        """The worst state of any agent. None if there is no agent."""
+        return next((state for state in AgentState if self.counts[state]), None)
 
     @property
     def headline(self) -> str:
-        """The news of the worst cluster, else of the agents."""
-        monitored = [row for row in self.clusters if row.news]
-        problems = [row for row in monitored if row.tone is not Tone.OK]
-        if self.gap and not problems:
+        """The title of the page: the problem of the worst cluster, or what is known about the agents."""
+        with_status = [row for row in self.clusters if row.status]
+        with_problem = [row for row in with_status if row.tone is not Tone.OK]
+        if len(with_problem) > 1:
+            return f"{with_problem[0].headline}; {len(with_problem) - 1} more with problems"
+        if with_problem:
+            return with_problem[0].headline
+        if self.gap:
             return self.gap
-        if not monitored:
-            return self._agents_news or self.summary
-        if len(problems) > 1:
-            return f"{problems[0].news}; {len(problems) - 1} more with problems"
-        works = monitored[0].news if len(monitored) == 1 else f"All {len(monitored)} clusters work"
-        news = self._agents_news or ("some agents may be unmonitored" if self.notes else "")
-        return problems[0].news if problems else ", but ".join(filter(None, (works, news)))
+        about_agents = self._agents_headline
+        if not with_status:
+            return about_agents or self.summary
+        about_clusters = with_status[0].headline
+        if len(with_status) > 1:
+            about_clusters = f"All {len(with_status)} clusters work"
+        if about_agents:
+            return f"{about_clusters}, but {about_agents}"
+        if self.notes:
+            return f"{about_clusters}, but some agents may be unmonitored"
+        return about_clusters
 
     @property
-    def _agents_news(self) -> str:
-        """The worst state with the number of its agents, or the name of the only one; empty if all are ready."""
-        only = self.only_agent
-        if only and self.total == 1:
-            return f"{only.name} is {self.groups[0].state.text}"
-        worst = next((state for state in AgentState if self.counts[state]), AgentState.READY)
-        number = self.counts[worst]
-        are = "agent is" if number == 1 else "agents are"
-        return "" if worst is AgentState.READY else f"{number} {are} {worst.text}"
+    def _agents_headline(self) -> str:
+        """The state of a single agent, or how many of several agents are in the worst state. Empty if all are ready."""
+        only_agent = self.only_agent
+        if only_agent and self.total == 1:
+            return f"{only_agent.name} is {self.groups[0].state.text}"
+        worst = self._worst_state
+        if worst is None or worst is AgentState.READY:
+            return ""
+        if self.counts[worst] == 1:
+            return f"1 agent is {worst.text}"
+        return f"{self.counts[worst]} agents are {worst.text}"
 
     @property
     def summary(self) -> str:
@@ -125,13 +155,14 @@ class Overview:
 
     @property
     def duration(self) -> str:
-        """How long the problem of the headline has lasted; empty if there is none, or if it is that of an agent."""
-        worst = self.clusters[0] if self.clusters else None
-        return worst.strip.duration if worst and worst.tone is not Tone.OK else ""
+        """How long the problem of the worst cluster has lasted. Empty if no cluster has a problem."""
+        if not self.clusters or self.clusters[0].tone is Tone.OK:
+            return ""
+        return self.clusters[0].strip.duration
 
     @property
     def only_agent(self) -> AgentRow | None:
-        """The listed agent if there is exactly one."""
+        """The listed agent, if exactly one agent is listed."""
         rows = [row for group in self.groups for row in group.rows]
         return rows[0] if len(rows) == 1 else None
 
@@ -140,56 +171,98 @@ def build_overview(
     evaluations: Iterable[Evaluation],
     clusters: Collection[ClusterState],
     selection: Selection,
-    known: FleetState,
+    fleet_state: FleetState,
     now: Instant,
     *,
-    has_all: bool = False,
-    has_clusters: bool = True,
+    has_all_rows: bool = False,
+    has_cluster_rows: bool = True,
     discoveries: Collection[Discovery] = (),
 ) -> Overview:
-    """Build the content of the page from the ``clusters`` of the agents, and the timelines in ``known``.
+    """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.
 
-    With ``has_all``, every selected agent is listed; with ``has_clusters``, every selected cluster.
+    ``fleet_state`` provides the timelines. ``has_all_rows`` lifts the limit of ``MAX_ROWS`` agents in a group.
+    Without ``has_cluster_rows``, the page has no table of clusters.
     """
-    agents = [(each.state, each) for each in evaluations if selection.includes(each.snapshot)]
-    counts = Counter(state for state, _ in agents)
-    chosen = [(state, each) for state, each in agents if selection.has_state(state)]
-    shown = [cluster for cluster in clusters if has_clusters and selection.has_cluster(cluster.name)]
-    rows = [cluster_row(cluster, cluster_strip(cluster, known, now)) for cluster in shown]
+    counts = dict.fromkeys(AgentState, 0)
+    selected = []
+    for evaluation in evaluations:
+        if not selection.includes(evaluation.snapshot):
+            continue
+        state = evaluation.state
+        counts[state] += 1
+        if selection.has_state(state):
+            selected.append(_SelectedAgent(evaluation, state, find_problems(evaluation)))
+
     leaders = {(cluster.name, cluster.known_leader) for cluster in clusters}
+    max_rows = None if has_all_rows else MAX_ROWS
+    groups = []
+    for members in _group_agents(selected):
+        rows = tuple(_agent_row(agent, leaders, fleet_state, now) for agent in members[:max_rows])
+        groups.append(Group(members[0].state, members[0].first_problem, total=len(members), rows=rows))
+    groups.sort(key=_group_rank)
 
-    def build_row(state: AgentState, evaluation: Evaluation, problems: _Problems) -> AgentRow:
-        strip = agent_strip(evaluation.snapshot, state, known, now)
-        return agent_row(evaluation, problems, strip, now, is_leader=evaluation.snapshot.agent.key in leaders)
+    cluster_rows = []
+    for cluster in clusters:
+        if has_cluster_rows and selection.has_cluster(cluster.name):
+            cluster_rows.append(cluster_row(cluster, cluster_strip(cluster, fleet_state, now)))
+    cluster_rows.sort(key=lambda row: _rank(row.tone))
 
-    missing = [each.cluster for each in discoveries if find_gap(Question.READY, [each])]
     return Overview(
-        counts={state: counts[state] for state in AgentState},
-        clusters=tuple(sorted(rows, key=lambda row: list(Tone).index(row.tone))),
-        groups=tuple(_groups(chosen, build_row, None if has_all else MAX_ROWS)),
-        notes=tuple(note for each in discoveries for note in describe_gaps(each)),
-        gap=f"{format_list(missing)}: agents not discovered" if missing else "",
+        counts=counts,
+        clusters=tuple(cluster_rows),
+        groups=tuple(groups),
+        notes=tuple(note for discovery in discoveries for note in describe_gaps(discovery)),
+        gap=_describe_undiscovered(discoveries),
     )
 
 
-_Problems = tuple[Explanation, ...]
-_BuildRow = Callable[[AgentState, Evaluation, _Problems], AgentRow]
+class _SelectedAgent(NamedTuple):
+    """An agent that matches all filters."""
+
+    evaluation: Evaluation
+    state: AgentState
+    problems: tuple[Explanation, ...]
+
+    @property
+    def is_server(self) -> bool:
+        return Role.SERVER in self.evaluation.snapshot.known_roles
+
+    @property
+    def first_problem(self) -> Explanation | None:
+        return self.problems[0] if self.problems else None
 
 
-def _groups(agents: Iterable[tuple[AgentState, Evaluation]], build_row: _BuildRow, limit: int | None) -> list[Group]:
-    """Return the groups of agents, the worst first, and servers before clients; ``limit`` is that of their rows."""
-    members: dict[tuple[AgentState, str, str], list[tuple[Evaluation, _Problems]]] = {}
-    for state, evaluation in sorted(agents, key=lambda each: Role.SERVER not in each[1].snapshot.known_roles):
-        problems = find_problems(evaluation)
-        first = (problems[0].reason, problems[0].remedy) if problems else ("", "")
-        members.setdefault((state, *first), []).append((evaluation, problems))
-    groups = [
-        Group(
-            state,
-            problem=each[0][1][0] if each[0][1] else None,
-            total=len(each),
-            rows=tuple(build_row(state, evaluation, problems) for evaluation, problems in each[:limit]),
-        )
-        for (state, *_), each in members.items()
-    ]
-    return sorted(groups, key=lambda group: (list(AgentState).index(group.state), group.problem is None))
+def _group_agents(agents: Iterable[_SelectedAgent]) -> Iterable[list[_SelectedAgent]]:
+    """Return the members of each group, with servers before clients."""
+    groups: dict[Hashable, list[_SelectedAgent]] = {}
+    servers_first = sorted(agents, key=lambda agent: not agent.is_server)
+    for agent in servers_first:
+        problem = agent.first_problem
+        key: Hashable = agent.state
+        if problem:
+            key = (agent.state, problem.reason, problem.remedy)
+        groups.setdefault(key, []).append(agent)
+    return groups.values()
+
+
+def _agent_row(agent: _SelectedAgent, leaders: Container[AgentKey], fleet_state: FleetState, now: Instant) -> AgentRow:
+    snapshot = agent.evaluation.snapshot
+    strip = agent_strip(snapshot, agent.state, fleet_state, now)
+    return agent_row(agent.evaluation, agent.problems, strip, now, is_leader=snapshot.agent.key in leaders)
+
+
+def _group_rank(group: Group) -> tuple[int, bool]:
+    """Return a sort key that puts the worst state first, and within a state the groups that have a problem."""
+    return list(AgentState).index(group.state), group.problem is None
+
+
+def _rank(tone: Tone) -> int:
+    """Return a sort key that puts the worst tone first."""
+    return list(Tone).index(tone)
+
+
+def _describe_undiscovered(discoveries: Iterable[Discovery]) -> str:
+    names = [discovery.cluster for discovery in discoveries if find_gap(Question.READY, [discovery])]
+    if not names:
+        return ""
+    return f"{format_list(names)}: agents not discovered"

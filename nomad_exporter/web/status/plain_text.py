@@ -1,8 +1,7 @@
-"""The status page as text, for those who have only a terminal: what ``check`` prints, and the rest of the page."""
+"""The status page as text for a terminal. It begins with the lines that ``check`` prints."""
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.clock import Instant
@@ -15,9 +14,10 @@ from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
 from nomad_exporter.web.status.overview import Overview, Selection
 from nomad_exporter.web.status.recent_changes import ChangeRow
+from nomad_exporter.web.status.strips import Strip
 
 MAX_WIDTH = 120
-"""The maximum width of the lines that no program reads."""
+"""The maximum width of a line in the sections for people. The lines of ``check`` are not cut, as programs read them."""
 
 LEGEND = "Last hour, 2 minutes a character (X bad, ! impaired, ? unknown, . good):"
 
@@ -30,30 +30,33 @@ def render_text(
     changes: Sequence[ChangeRow],
     now: Instant,
     *,
-    shared: Container[str] = (),
+    shared_names: Container[str] = (),
 ) -> Response:
-    """Return the clusters, then whether each agent is ready, the worst first, then what happened."""
+    """Return the page: the clusters, the readiness of each agent, the last hour, the recent changes and the facts."""
+    state_lines = list(_cluster_lines(overview))
+    if overview.gap:
+        state_lines.append(to_plain_text(overview.gap))
+    state_lines.extend(to_plain_text(note) for note in overview.notes)
     reports = [
-        build_report(each, Question.READY, now, is_proven=each.is_readiness_known, shared=shared)
-        for each in evaluations
-        if selection.includes(each.snapshot) and selection.has_state(each.state)
+        build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
+        for evaluation in evaluations
+        if selection.includes(evaluation.snapshot) and selection.has_state(evaluation.state)
     ]
-    blocks = (
-        [
-            *_clusters(overview),
-            *map(to_plain_text, filter(None, (overview.gap, *overview.notes))),
-            *([format_lines(Question.READY, reports)] if reports else []),
-        ],
-        _section(LEGEND, _strips(overview, shared)),
-        _section("Recent changes:", map(_change, changes)),
-        _section("Values:", (f"{label + ':':<30}{text}" for label, text in _values(overview, facts))),
-    )
-    return Response(200, "\n".join("".join(f"{line}\n" for line in block) for block in blocks if block).encode())
+    if reports:
+        state_lines.append(format_lines(Question.READY, reports))
+    sections = [
+        state_lines,
+        _section(LEGEND, _strip_lines(overview, shared_names)),
+        _section("Recent changes:", map(_change_line, changes)),
+        _section("Values:", _fact_lines(overview, facts)),
+    ]
+    paragraphs = ["\n".join(lines) + "\n" for lines in sections if lines]
+    return Response(200, "\n".join(paragraphs).encode())
 
 
-def _clusters(overview: Overview) -> Iterator[str]:
-    """Yield the lines of each cluster: its state, the remedy, the leader, and which servers can be stopped."""
-    safe = _safe_servers(overview)
+def _cluster_lines(overview: Overview) -> Iterator[str]:
+    """Yield the lines of each cluster: its state, the remedy, its nodes, its leader, and which servers may stop."""
+    safe_servers = _safe_servers(overview)
     for row in overview.clusters:
         if not row.status:
             continue
@@ -62,49 +65,68 @@ def _clusters(overview: Overview) -> Iterator[str]:
             yield to_plain_text(f"  Remedy for {row.full_name}: {row.advice.remedy}")
         if row.nodes:
             yield to_plain_text(f"  Nodes of {row.full_name}: {row.nodes}")
-        servers = f"; safe to stop, one at a time: {format_list(safe[row.name]) or 'none'}" if row.name in safe else ""
-        yield to_plain_text(f"  Leader of {row.full_name}: {row.leader or 'none known'}{servers}")
+        leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
+        if row.name in safe_servers:
+            leader_line += f"; safe to stop, one at a time: {format_list(safe_servers[row.name]) or 'none'}"
+        yield to_plain_text(leader_line)
 
 
 def _safe_servers(overview: Overview) -> Mapping[str, Sequence[str]]:
-    """Return the listed servers that can be stopped, by cluster; nothing for a cluster without a listed server."""
-    servers: dict[str, list[str]] = defaultdict(list)
-    for row in (row for group in overview.groups for row in group.rows):
-        if row.quorum is not VerdictReason.NOT_A_VOTER:
-            servers[row.cluster] += [row.name] if row.is_safe_to_stop else []
-    return servers
+    """Return the listed voters that may be stopped, by cluster. A cluster without a listed voter has no entry."""
+    safe_servers: dict[str, list[str]] = {}
+    for group in overview.groups:
+        for row in group.rows:
+            if row.quorum is VerdictReason.NOT_A_VOTER:
+                continue
+            names = safe_servers.setdefault(row.cluster, [])
+            if row.is_safe_to_stop:
+                names.append(row.name)
+    return safe_servers
 
 
-def _values(overview: Overview, facts: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield the values of the only agent, with those that the page has in its table."""
-    yield from facts.items()
-    only = overview.only_agent
-    if only and only.quorum is not VerdictReason.NOT_A_VOTER:
-        yield "Safe to stop", "yes" if only.is_safe_to_stop else f"no: {only.quorum}"
-    if only and only.last_failure:
-        failure = only.last_failure
-        yield "Last failed poll", f"{failure.ended.time}: {failure.source}, {failure.reason}: {failure.message}"
+def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[str]:
+    """Yield the strips of the clusters, and of the agents that were not ready at some time in the last hour."""
+    for cluster in overview.clusters:
+        if cluster.status:
+            yield _strip_line(cluster.name, cluster.status.replace("_", " "), cluster.strip)
+    for group in overview.groups:
+        for agent in group.rows:
+            if group.state is not AgentState.READY or agent.strip.hour.has_trouble:
+                yield _strip_line(unique_name(agent.key, shared_names), group.state.text, agent.strip)
+
+
+def _strip_line(name: str, state: str, strip: Strip) -> str:
+    return f"[{strip.hour.characters}] {name} {state} {strip.duration}".rstrip()
+
+
+def _change_line(row: ChangeRow) -> str:
+    line = f"{row.at.time} {row.subject} {row.message}"
+    if row.details:
+        line += f" ({row.details})"
+    return line
+
+
+def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
+    """Return the facts about the only listed agent, and the values that the HTML page shows in the agent's row."""
+    values = dict(facts)
+    agent = overview.only_agent
+    if agent and agent.quorum is not VerdictReason.NOT_A_VOTER:
+        values["Safe to stop"] = "yes" if agent.is_safe_to_stop else f"no: {agent.quorum}"
+    if agent and agent.last_failure:
+        failure = agent.last_failure
+        values["Last failed poll"] = f"{failure.ended.time}: {failure.source}, {failure.reason}: {failure.message}"
+    return [f"{label + ':':<30}{text}" for label, text in values.items()]
 
 
 def _section(title: str, lines: Iterable[str]) -> list[str]:
-    """Return indented lines below a title; nothing if there are none."""
-    indented = [_cut(f"  {to_plain_text(line)}") for line in lines]
-    return [title, *indented] if indented else []
+    """Return the title and the indented lines. Return nothing if there are no lines."""
+    indented = [_truncate(f"  {to_plain_text(line)}") for line in lines]
+    if not indented:
+        return []
+    return [title, *indented]
 
 
-def _cut(line: str) -> str:
-    return line if len(line) <= MAX_WIDTH else f"{line[: MAX_WIDTH - 1]}…"
-
-
-def _strips(overview: Overview, shared: Container[str]) -> Iterator[str]:
-    """Yield the strips of the clusters, and of the agents that are not ready or were not."""
-    rows = [(row.name, row.status.replace("_", " "), row.strip) for row in overview.clusters if row.status]
-    for group in overview.groups:
-        agents = [row for row in group.rows if group.state is not AgentState.READY or row.strip.hour.has_trouble]
-        rows += [(unique_name(row.key, shared), group.state.text, row.strip) for row in agents]
-    for name, state, strip in rows:
-        yield f"[{strip.hour.characters}] {name} {state} {strip.duration}".rstrip()
-
-
-def _change(row: ChangeRow) -> str:
-    return f"{row.at.time} {row.subject} {row.message}{f' ({row.details})' if row.details else ''}"
+def _truncate(line: str) -> str:
+    if len(line) <= MAX_WIDTH:
+        return line
+    return f"{line[: MAX_WIDTH - 1]}…"

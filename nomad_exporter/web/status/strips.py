@@ -1,4 +1,4 @@
-"""Strips: the last hour of an agent or a cluster, as bars for the page, as characters for a terminal, and as text."""
+"""Strips: the last hour of an agent or a cluster, as bars for HTML, as characters for a terminal, and in words."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.times import span_text
 
-Texts = tuple[str, ...]
-"""What the tones mean, the worst first."""
+ToneLabels = tuple[str, ...]
+"""A word for each tone, in the order of ``Tone``."""
 
-AGENT_TEXTS: Texts = tuple(state.text for state in AgentState)
-CLUSTER_TEXTS: Texts = ("not working", "impaired", "unknown", "working")
+AGENT_LABELS: ToneLabels = tuple(state.text for state in AgentState)
+CLUSTER_LABELS: ToneLabels = ("not working", "impaired", "unknown", "working")
 
 CHARACTERS: Mapping[Tone | None, str] = {None: " ", Tone.BAD: "X", Tone.WARN: "!", Tone.UNKNOWN: "?", Tone.OK: "."}
 
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """Minutes in a row with the same tone; ``start`` counts from the beginning of the hour."""
+    """Consecutive minutes with the same tone. ``start`` counts the minutes from the beginning of the hour."""
 
     tone: Tone
     start: int
@@ -40,13 +40,13 @@ class Hour:
 
     bars: tuple[Bar, ...]
     characters: str
-    """The same for a terminal."""
+    """The hour for a terminal, with one character for two minutes."""
     summary: str
-    """The same as text."""
+    """The hour in words, such as "Last hour: not ready 12m, ready 48m"."""
 
     @property
     def has_trouble(self) -> bool:
-        """Whether a minute was worse than good."""
+        """Whether any minute had another tone than ``OK``."""
         return any(bar.tone is not Tone.OK for bar in self.bars)
 
 
@@ -58,42 +58,44 @@ class Strip:
     duration: str
 
 
-def agent_strip(snapshot: Snapshot, state: AgentState, known: FleetState, now: Instant) -> Strip:
-    """Return the strip of an agent in this state."""
-    agent = known.agents.get(snapshot.agent.key)
+def agent_strip(snapshot: Snapshot, state: AgentState, fleet_state: FleetState, now: Instant) -> Strip:
+    """Return the strip of an agent whose present state is ``state``."""
+    agent = fleet_state.agents.get(snapshot.agent.key)
     timeline = agent.timeline if agent else UNSEEN
-    # The state may be newer than the timeline.
-    newest = timeline.after(state, state.tone if snapshot.is_polled else None, now)
-    return build_strip(newest, AGENT_TEXTS, now)
+    if snapshot.is_polled:  # The state may have changed since the change log last updated the timeline.
+        timeline = timeline.after(state, state.tone, now)
+    return build_strip(timeline, AGENT_LABELS, now)
 
 
-def cluster_strip(cluster: ClusterState, known: FleetState, now: Instant) -> Strip:
-    """Return the strip of a cluster; it is empty if only clients are monitored."""
-    before = known.clusters.get((cluster.name, cluster.region))
+def cluster_strip(cluster: ClusterState, fleet_state: FleetState, now: Instant) -> Strip:
+    """Return the strip of a cluster. The strip is empty if only clients are monitored."""
+    before = fleet_state.clusters.get((cluster.name, cluster.region))
     timeline = before.timeline if before else UNSEEN
-    newest = timeline.after(cluster.status, cluster.tone, now) if cluster.status else timeline
-    return build_strip(newest, CLUSTER_TEXTS, now)
+    status = cluster.status
+    if status:
+        timeline = timeline.after(status, cluster.tone, now)
+    return build_strip(timeline, CLUSTER_LABELS, now)
 
 
-def build_strip(timeline: Timeline, texts: Texts, now: Instant) -> Strip:
+def build_strip(timeline: Timeline, labels: ToneLabels, now: Instant) -> Strip:
     """Return the strip of a timeline."""
-    return Strip(_describe(timeline.minutes(now), texts), _duration(timeline, now))
+    return Strip(_describe(timeline.minutes(now), labels), _duration(timeline, now))
 
 
-@lru_cache(maxsize=256)  # Most agents of a fleet had the same hour.
-def _describe(minutes: bytes, texts: Texts) -> Hour:
+@lru_cache(maxsize=256)  # Most agents of a fleet have the same last hour.
+def _describe(minutes: bytes, labels: ToneLabels) -> Hour:
     tones = [LEVELS[level] for level in minutes]
-    numbers = zip(texts, map(tones.count, Tone), strict=True)
-    parts = [f"{text} {number}m" for text, number in numbers if number]
+    parts = [f"{label} {tones.count(tone)}m" for tone, label in zip(Tone, labels, strict=True) if tone in tones]
+    pairs = zip(tones[::2], tones[1::2], strict=True)
     return Hour(
         bars=tuple(_bars(tones)),
-        characters="".join(map(_character, tones[::2], tones[1::2])),
+        characters="".join(CHARACTERS[_worst(pair)] for pair in pairs),
         summary=f"Last hour: {', '.join(parts) or 'nothing seen'}",
     )
 
 
-def _character(*tones: Tone | None) -> str:
-    return CHARACTERS[next((tone for tone in Tone if tone in tones), None)]
+def _worst(tones: Sequence[Tone | None]) -> Tone | None:
+    return next((tone for tone in Tone if tone in tones), None)
 
 
 def _bars(tones: Sequence[Tone | None]) -> Iterator[Bar]:
@@ -108,5 +110,7 @@ def _bars(tones: Sequence[Tone | None]) -> Iterator[Bar]:
 def _duration(timeline: Timeline, now: Instant) -> str:
     if timeline.since is None:
         return ""
-    # A state that the exporter did not see begin is older.
-    return f"for {'' if timeline.has_beginning else 'over '}{span_text(now.since(timeline.since))}"
+    duration = span_text(now.since(timeline.since))
+    if timeline.has_beginning:
+        return f"for {duration}"
+    return f"for over {duration}"  # The state began before the exporter saw it.

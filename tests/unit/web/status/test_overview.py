@@ -16,7 +16,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.site import evaluate_agents, evaluate_clusters
+from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, Selection, build_overview
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, FailedPoll
 from nomad_exporter.web.status.times import Moment
@@ -31,12 +31,12 @@ REJECTED = [failed(source, FailureReason.UNAUTHORIZED, "HTTP 403") for source in
 
 
 def overview_of(
-    store: Store[Any], selection: Selection | None = None, after: float = 0.0, *, has_all: bool = False
+    store: Store[Any], selection: Selection | None = None, after: float = 0.0, *, has_all_rows: bool = False
 ) -> Overview:
     site, now = site_of(store), NOW + after
     evaluations = evaluate_agents(site, store.entries(), now)
     clusters = evaluate_clusters(site, evaluations, now)
-    return build_overview(evaluations, clusters, selection or Selection(), FleetState(), now, has_all=has_all)
+    return build_overview(evaluations, clusters, selection or Selection(), FleetState(), now, has_all_rows=has_all_rows)
 
 
 def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
@@ -160,7 +160,7 @@ def test_further_agents_of_a_group_are_only_counted() -> None:
     store = fleet_of(MAX_ROWS + 3, *CLIENT)
 
     [limited] = overview_of(store).groups
-    [complete] = overview_of(store, has_all=True).groups
+    [complete] = overview_of(store, has_all_rows=True).groups
 
     assert (limited.total, len(limited.rows)) == (MAX_ROWS + 3, MAX_ROWS)
     assert (complete.total, len(complete.rows)) == (MAX_ROWS + 3, MAX_ROWS + 3)
@@ -257,7 +257,7 @@ def test_planned_lack_of_tolerance_is_no_problem() -> None:
     single = [recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)]
     line = cluster(*single)
 
-    assert (line.status, line.tone, line.news) == ("no_tolerance", Tone.OK, "default/global works")
+    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, "default/global works")
 
 
 def test_headline_is_the_news_of_the_cluster() -> None:
@@ -278,8 +278,8 @@ def headline(*rows: ClusterRow, **counts: int) -> str:
 
 
 def test_headline_of_several_clusters_has_the_worst_and_counts_the_others() -> None:
-    works = replace(cluster(*LEADER), tone=Tone.OK, news="prod works")
-    first, second = (replace(works, tone=Tone.BAD, news=f"{name} has no leader") for name in ("east", "west"))
+    works = replace(cluster(*LEADER), tone=Tone.OK, headline="prod works")
+    first, second = (replace(works, tone=Tone.BAD, headline=f"{name} has no leader") for name in ("east", "west"))
 
     assert headline(works, ready=1) == "prod works"
     assert headline(works, works, ready=2) == "All 2 clusters work"

@@ -23,8 +23,9 @@ from nomad_exporter.schedule.chores import Chore
 from nomad_exporter.server.asgi import Message, request_response
 from nomad_exporter.server.http import Request, text
 from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.web import routes
-from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, responder
+from nomad_exporter.web import management
+from nomad_exporter.web.responder import responder
+from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from nomad_exporter.web.site import ReloadError, Site
 from tests.support.pages import NOW, fleet, get, handle, recorded, site_of, store_of
 
@@ -218,7 +219,7 @@ def test_failed_reload_is_500_without_the_error() -> None:
 
 
 def test_reload_that_takes_long_is_503(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(routes, "RELOAD_SECONDS", 0.01)
+    monkeypatch.setattr(management, "RELOAD_SECONDS", 0.01)
     endless: Future[None] = Future()
 
     response = handle(replace(SITE, reload=lambda: endless), Request("POST", "/-/reload"), NOW)

@@ -1,4 +1,4 @@
-"""The news of a cluster."""
+"""The headline of a cluster."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.web.status.rows import cluster_news
+from nomad_exporter.web.status.headlines import cluster_headline
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
 
 
@@ -17,7 +17,7 @@ def with_dead(number: int, voters: int = 3) -> Fleet:
 
 
 @pytest.mark.parametrize(
-    ("fleet", "news"),
+    ("fleet", "headline"),
     [
         (cluster(3), "prod works"),
         (cluster(1), "prod works"),
@@ -30,8 +30,8 @@ def with_dead(number: int, voters: int = 3) -> Fleet:
         ({"c1": client("c1")}, ""),
     ],
 )
-def test_news_of_a_cluster(fleet: Fleet, news: str) -> None:
+def test_headline_of_a_cluster(fleet: Fleet, headline: str) -> None:
     snapshots = [*fleet.values()]
     [state] = cluster_states(evaluate(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
 
-    assert cluster_news("prod", state) == news
+    assert cluster_headline("prod", state) == headline

@@ -1,11 +1,11 @@
-"""The site: selection of agents by ``?agent=NAME``."""
+"""The selection of agents by ``?agent=NAME``."""
 
 from __future__ import annotations
 
 import pytest
 
 from nomad_exporter.server.http import HTTPError
-from nomad_exporter.web.site import select_agent, select_agents
+from nomad_exporter.web.selection import select_agent, select_agents
 from tests.support.pages import fleet, get, site_of
 
 FLEET = site_of(fleet("a1", "a2", "a3"))

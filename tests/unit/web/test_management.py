@@ -12,17 +12,17 @@ from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.sources import HEALTH, SELF, Source
 from nomad_exporter.server.http import Response, text
 from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.web import routes
+from nomad_exporter.web import management
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, recorded, site_of, store_of
 
 
 def healthy(store: Store[Rendered], now: Instant) -> Response:
-    return routes.healthy(site_of(store), get("/-/healthy"), now)
+    return management.healthy(site_of(store), get("/-/healthy"), now)
 
 
 def ready(store: Store[Rendered]) -> Response:
-    return routes.ready(site_of(store), get("/-/ready"), NOW)
+    return management.ready(site_of(store), get("/-/ready"), NOW)
 
 
 LIMIT = Thresholds().stall_timeout

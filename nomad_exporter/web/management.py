@@ -1,0 +1,58 @@
+"""The paths about the exporter itself: ``/-/healthy``, ``/-/ready`` and ``/-/reload``."""
+
+from __future__ import annotations
+
+import asyncio
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.discovery.gaps import find_gap
+from nomad_exporter.server.http import HTTPError, Request, Response, text
+from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.web.site import ReloadError, Site
+
+RELOAD_SECONDS = 10.0
+"""How long a client waits for the end of a reload."""
+
+
+def healthy(site: Site, _: Request, now: Instant) -> Response:
+    """Return 200 while polls start or end as often as they are due, whatever their outcome. Otherwise return 503."""
+    if site.is_polling(now):
+        return text(200, "healthy")
+    return text(503, "no poll has started or ended for too long")
+
+
+def ready(site: Site, _: Request, __: Instant) -> Response:
+    """Return 200 once ``health`` and ``self`` of every agent have been polled, successfully or not. Until then, 503.
+
+    Only the agents that were configured or discovered first count, so the exporter stays ready after a reload.
+    """
+    if not site.store.size:
+        gap = find_gap(Question.READY, site.discoveries)
+        if gap:
+            return text(503, f"{gap.reason}: {gap.message}")
+    pending = site.store.pending
+    if pending:
+        return text(503, f"agents not polled yet: {pending}")
+    return text(200, "ready")
+
+
+async def reload(site: Site, request: Request, _: Instant) -> Response:
+    """Reload the configuration.
+
+    Raises HTTPError with 500 if the reload fails, and with 503 if it takes longer than ``RELOAD_SECONDS``.
+    Raises HTTPError with 403 if reloading over HTTP is disabled, or if a web page sent the request.
+    """
+    if "origin" in request.headers or request.headers.get("sec-fetch-site", "none") != "none":
+        raise HTTPError(403, "requests of web pages are refused")
+    if site.reload is None:
+        raise HTTPError(403, "reload over HTTP is disabled: start with --web.enable-lifecycle or send SIGHUP")
+    try:
+        reloading = asyncio.wrap_future(site.reload())
+        # The shield lets the reload continue after the timeout, or after the client has left.
+        await asyncio.wait_for(asyncio.shield(reloading), RELOAD_SECONDS)
+    except TimeoutError:
+        raise HTTPError(503, f"reload has not ended after {RELOAD_SECONDS:g}s, and goes on; see the log") from None
+    except ReloadError:
+        # The error may quote the configuration, and anyone may read this response, so only the log has the error.
+        raise HTTPError(500, "reload failed, configuration unchanged; see the log") from None
+    return text(200, "reloaded")

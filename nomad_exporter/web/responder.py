@@ -1,0 +1,94 @@
+"""The responder: finds the route of a request, validates the request, and calls the handler."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from urllib.parse import quote
+
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.server.http import HTTPError, Request, Respond, Response
+from nomad_exporter.server.lanes import Lane
+from nomad_exporter.web.route import Handler, HandlerResult, Route
+from nomad_exporter.web.routes import ROUTES
+from nomad_exporter.web.site import Site
+
+AGENT_ALIASES = frozenset({"agent", "agents", "instance", "name", "node", "server", "target"})
+"""The parameters with which a client may try to select an agent, in lower case. Only ``agent`` itself is valid."""
+
+MAX_PARAMETERS = 1001
+"""The maximum number of parameters in a query."""
+
+
+def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route] = ROUTES) -> Respond:
+    """Return the function that responds to requests.
+
+    It calls ``get_site`` for each response, because a reload replaces the site.
+    """
+    lanes = defaultdict[str, Lane[HandlerResult]](Lane)
+    routes_by_path = {route.path: route for route in routes}
+
+    async def respond(request: Request) -> Response:
+        try:
+            route = _find_route(request, routes_by_path)
+            _validate_query(request, route)
+            site = get_site()
+            if route.is_probe and site.own_agent:
+                request = _with_default_agent(request, site.own_agent)
+            if route.lane and route.is_slow(site, request):
+                # On the event loop, a slow handler would delay the health probes.
+                call = partial(_call_handler, route.handler, get_site, request, clock)
+                # A client's requests for named agents take turns with its requests for all agents.
+                has_agent = "agent" in request.query
+                result = await lanes[route.lane].run(request, route.key(request), call, turn=has_agent)
+            else:
+                result = route.handler(site, request, clock())
+            if isinstance(result, Response):
+                return result
+            return await result
+        except HTTPError as error:
+            return error.to_response()
+
+    return respond
+
+
+def _call_handler(handler: Handler, get_site: Callable[[], Site], request: Request, clock: Clock) -> HandlerResult:
+    """Call a handler in the thread of a lane, and turn its HTTPError into a response."""
+    # If the exception left the thread, its traceback would keep the whole fleet in memory.
+    try:
+        return handler(get_site(), request, clock())
+    except HTTPError as error:
+        return error.to_response()
+
+
+def _find_route(request: Request, routes: Mapping[str, Route]) -> Route:
+    """Return the route of a request. Raises HTTPError for an unknown path, and for a method that is not allowed."""
+    route = routes.get(request.path)
+    if route is None:
+        raise HTTPError(404, f"not found; paths: {', '.join(routes)}")
+    if request.method not in route.methods:
+        raise HTTPError(405, "method not allowed", {"Allow": ", ".join(route.methods)})
+    return route
+
+
+def _validate_query(request: Request, route: Route) -> None:
+    """Raise HTTPError if the query has too many parameters, or if it uses an alias of ``agent`` on a strict route."""
+    if not request.query:
+        return
+    count = request.query.count("&") + 1
+    if count > MAX_PARAMETERS:
+        raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {count})")
+    if not route.is_strict:
+        return
+    for name in request.query_params:
+        if name != "agent" and name.lower() in AGENT_ALIASES:
+            raise HTTPError(400, f"unknown parameter {name!r}; select agents with ?agent=NAME")
+
+
+def _with_default_agent(request: Request, agent: str) -> Request:
+    """Add ``?agent`` to a request that names neither an agent nor a cluster."""
+    if "agent" in request.query_params or "cluster" in request.query_params:
+        return request
+    return replace(request, query=f"agent={quote(agent)}&{request.query}")

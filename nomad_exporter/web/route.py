@@ -1,0 +1,46 @@
+"""The type of a route: a path, its handler, and how its requests are scheduled."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Hashable
+from dataclasses import dataclass
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.server.http import Request, Response
+from nomad_exporter.web.site import Site
+
+HandlerResult = Response | Awaitable[Response]
+"""A response, or the coroutine of a handler that has to wait for something."""
+
+Handler = Callable[[Site, Request, Instant], HandlerResult]
+"""Returns the response to a request. Raises HTTPError to respond with an error."""
+
+
+def default_key(request: Request) -> Hashable:
+    """Return the parts of a request on which the response of most routes depends."""
+    return request.path, request.query, request.headers.get("accept")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Route:
+    """A path and its handler."""
+
+    path: str
+    handler: Handler
+    summary: str
+    """A phrase for the table of paths in the documentation."""
+    methods: tuple[str, ...] = ("GET", "HEAD")
+    is_strict: bool = False
+    """Whether to reject a query that tries to select an agent with a wrong parameter, such as ``?target``."""
+    title: str = ""
+    """The text of the route's link at the top of the status page. If empty, there is no such link."""
+    is_per_agent: bool = False
+    """Whether the status page of a single agent links to the route."""
+    is_probe: bool = False
+    """Whether the route is also served at the listen addresses for probes."""
+    lane: str = ""
+    """The lane (see ``server/lanes.py``) in which the handler runs. If empty, it runs on the event loop."""
+    is_slow: Callable[[Site, Request], bool] = lambda *_: True
+    """Returns whether a request needs the lane. The handler of any other request runs on the event loop."""
+    key: Callable[[Request], Hashable] = default_key
+    """Requests that wait in the lane share one response if their keys are equal."""

@@ -1,0 +1,116 @@
+"""What a request selects with ``?agent=NAME``, ``?cluster=NAME`` and similar parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from enum import StrEnum
+from typing import TypeVar
+
+from nomad_exporter.agents.store import Entry
+from nomad_exporter.base.text import list_known
+from nomad_exporter.discovery.gaps import find_gap
+from nomad_exporter.metrics.render import Rendered
+from nomad_exporter.server.http import HTTPError, Request
+from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.web.site import Entries, Site
+
+_E = TypeVar("_E", bound=StrEnum)
+
+
+def has_several_agents(site: Site, _: Request) -> bool:
+    """Return whether several agents are monitored."""
+    return site.store.size > 1
+
+
+def is_about_several_agents(site: Site, request: Request) -> bool:
+    """Return whether a request selects several agents."""
+    return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
+
+
+def select_agents(site: Site, request: Request) -> Entries:
+    """Return the agents that the request names, without duplicates. Return all agents if it names none.
+
+    Raises HTTPError for an unknown agent, and for a name that is ambiguous because ``?cluster`` is missing.
+    """
+    names = request.query_params.get("agent")
+    if not names:
+        return site.store.entries()
+    clusters = request.query_params.get("cluster", ())
+    return tuple([_require_agent(site, name, clusters) for name in dict.fromkeys(names)])
+
+
+def select_agent(site: Site, request: Request) -> Entry[Rendered]:
+    """Return the single agent that the request selects. Raises HTTPError for several agents or an unknown agent."""
+    if site.store.size == 1 or request.query_params.get("agent"):
+        entries = select_agents(site, request)
+        if len(entries) == 1:
+            return entries[0]
+    raise HTTPError(400, f"select one agent with ?agent=NAME (known: {_list_agents(site)})")
+
+
+def _require_agent(site: Site, name: str, clusters: Collection[str]) -> Entry[Rendered]:
+    """Return the agent with this name. Raises HTTPError unless there is exactly one in these clusters."""
+    found = _find_agents(site, name, clusters)
+    if len(found) == 1:
+        return found[0]
+    clusters_with_name = [entry.snapshot.agent.cluster for entry in site.store.find(name)]
+    if not clusters_with_name:
+        raise HTTPError(404, f"unknown agent {name!r} (known: {_list_agents(site)})")
+    message = f"select the cluster of agent {name!r} with &cluster=NAME (known: {list_known(clusters_with_name)})"
+    raise HTTPError(400 if found else 404, message)
+
+
+def _find_agents(site: Site, name: str, clusters: Collection[str]) -> list[Entry[Rendered]]:
+    """Return the agents with this name in these clusters, or in any cluster if ``clusters`` is empty."""
+    return [entry for entry in site.store.find(name) if not clusters or entry.snapshot.agent.cluster in clusters]
+
+
+def _list_agents(site: Site) -> str:
+    return list_known(dict.fromkeys(entry.snapshot.agent.name for entry in site.store.entries()))
+
+
+def require_clusters(site: Site, names: Iterable[str]) -> None:
+    """Raise HTTPError if one of the names is not the name of a monitored cluster."""
+    known = dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries())
+    known |= dict.fromkeys(discovery.cluster for discovery in site.discoveries)
+    for name in names:
+        if name not in known:
+            raise HTTPError(404, f"unknown cluster {name!r} (known: {list_known(known)})")
+
+
+def enum_parameter(kind: type[_E], name: str, parameters: Mapping[str, Sequence[str]]) -> frozenset[_E]:
+    """Return the values of the parameter ``name``. Raises HTTPError for a value that is not a member of ``kind``."""
+    values = parameters.get(name, [])
+    for value in values:
+        if value not in set(kind):
+            raise HTTPError(400, f"{name} must be {' or '.join(kind)} (got {value!r})")
+    return frozenset(map(kind, values))
+
+
+def find_selection_gap(question: Question, site: Site, request: Request) -> Verdict | None:
+    """Return the verdict to respond with if discovery may not have found the selected agents yet. Otherwise None."""
+    if not site.discoveries:
+        return None
+    names = request.query_params.get("agent", ())
+    clusters = request.query_params.get("cluster", ())
+    discoveries = site.discoveries_of(clusters)
+    if question is Question.QUORUM:
+        # This applies to a known name too: the client may mean a server of that name in an undiscovered cluster.
+        return find_gap(question, discoveries, names)
+    if not names:
+        if question is Question.LIVE and site.store.size:
+            return None
+        return find_gap(question, discoveries)
+    unknown_names = [name for name in names if not _find_agents(site, name, clusters)]
+    if not unknown_names:
+        return None
+    gap = find_gap(question, discoveries, unknown_names)
+    if gap is None and not all(discovery.is_current for discovery in discoveries):
+        message = "No such agent is known, but discovery is not up to date."
+        gap = Verdict(question, VerdictReason.NOT_DISCOVERED, message)
+    if gap and question is Question.LIVE and len(names) == 1:
+        # Nothing proves that this agent is dead, and a failed liveness probe would restart it.
+        return replace(gap, reason=VerdictReason.STARTING)
+    return gap

@@ -1,0 +1,100 @@
+"""The facts about an agent that the status page shows if it lists only this agent."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from nomad_exporter.agents.replication import stored_index
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.verdicts.ready import apply_lag
+from nomad_exporter.verdicts.verdict import humanize
+from nomad_exporter.web.status.names import cluster_name
+from nomad_exporter.web.status.times import age_text, span_text, time_text
+
+
+def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Mapping[str, str]:
+    """Return the known facts about an agent, by label.
+
+    ``leader`` is the leader of the agent's region, or None if that server is not monitored.
+    """
+    answer = snapshot[SELF].answer
+    facts = {
+        "Address": str(snapshot.agent.address),
+        "Cluster": cluster_name(snapshot.agent.cluster, snapshot.known_region),
+    }
+    if answer:
+        facts["Version"] = answer.version
+    # These values describe a single moment, so they are no longer shown once a poll has failed.
+    if answer and not snapshot[SELF].failure:
+        facts["Last contact with the leader"] = _last_contact(answer)
+        facts["Entries to apply"] = _entries_to_apply(answer)
+        facts["Last heartbeat"] = _last_heartbeat(answer)
+    if leader:
+        facts["Entries behind the leader"] = _entries_behind(snapshot, leader)
+    facts["Agent's certificate"] = _expiry(snapshot.certificates.peer, now)
+    facts["Exporter's certificate"] = _expiry(snapshot.certificates.own, now)
+    if snapshot.token:
+        facts["Exporter's token"] = _expiry(snapshot.token.expires, now)
+    facts["Newest answers"] = _newest_answers(snapshot, now)
+    return {label: text for label, text in facts.items() if text}
+
+
+def _last_contact(answer: AgentSelf) -> str:
+    seconds = answer.numbers.get("raft.last_contact")
+    if seconds is None or answer.is_leader:
+        return ""
+    return f"{humanize(seconds)} ago"
+
+
+def _entries_to_apply(answer: AgentSelf) -> str:
+    lag = apply_lag(answer)
+    return "" if lag is None else str(lag)
+
+
+def _last_heartbeat(answer: AgentSelf) -> str:
+    seconds = answer.numbers.get("client.last_heartbeat")
+    if seconds is None:
+        return ""
+    text = f"{humanize(seconds)} ago"
+    ttl = answer.numbers.get("client.heartbeat_ttl")
+    if ttl:
+        text += f", TTL {humanize(ttl)}"
+    return text
+
+
+def _entries_behind(snapshot: Snapshot, leader: Snapshot) -> str:
+    """Return how many entries a follower lacks, counting those that the leader had committed a second earlier."""
+    answer = snapshot[SELF].answer
+    reading = snapshot[SELF].last
+    if answer is None or reading is None or reading.outcome is not answer or answer.is_leader:
+        return ""
+    committed = leader.committed_before(reading.began, answer)
+    stored = stored_index(answer)
+    if committed is None or stored is None:
+        return ""
+    return str(max(0, int(committed - stored)))
+
+
+def _expiry(expires_at: float | None, now: Instant) -> str:
+    if expires_at is None:
+        return ""
+    seconds_left = expires_at - now.wall
+    if seconds_left > 0:
+        return f"expires {time_text(expires_at)}, in {span_text(seconds_left)}"
+    return f"expired {time_text(expires_at)}"
+
+
+def _newest_answers(snapshot: Snapshot, now: Instant) -> str:
+    """List the sources, each with the age of its newest answer."""
+    parts = []
+    for state in snapshot.source_states:
+        if not state.last and state.source.role is not None:  # The agent may not have the role that the source needs.
+            continue
+        if state.answered:
+            parts.append(f"{state.source.name} {age_text(now.since(state.answered))} ago")
+        else:
+            parts.append(f"{state.source.name} never")
+    return ", ".join(parts)
