@@ -25,7 +25,6 @@ from nomad_exporter.config.settings import (
 )
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
-from nomad_exporter.nomad.client.token_form import token_warning
 
 _VARIABLE_TO_SET: Mapping[str, str] = {
     FILE_VARIABLE: FILE_VARIABLE,
@@ -137,6 +136,9 @@ def _find_token_problem(credentials: Credentials) -> str:
     # A token file takes precedence, so the value is not in use.
     if not credentials.token or credentials.token_file:
         return ""
+    # Imported here, because the module loads the TLS library, which ``--help`` does not need.
+    from nomad_exporter.nomad.client.token_form import token_warning
+
     return token_warning(credentials.token.reveal())
 
 
