@@ -1,4 +1,4 @@
-"""Budgets: how many new values of one agent are admitted in a time. Pure: the time is an argument."""
+"""Budgets: limits on how many different values an agent or a region can add to the metrics in a period."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ K = TypeVar("K")
 
 @dataclass(frozen=True, slots=True)
 class Budget(Generic[K]):
-    """The distinct values that were admitted in the period since ``began``: at most ``limit`` in ``seconds``.
+    """The different values that were ``admitted`` since the period ``began``.
 
-    A value that returns within a period counts once.
+    A period lasts ``seconds``, and admits at most ``limit`` values. A value that returns within a period counts once.
     """
 
     limit: int
@@ -28,10 +28,12 @@ class Budget(Generic[K]):
         return self.began is None or now.since(self.began) >= self.seconds
 
     def admit(self, values: Collection[K], now: Instant) -> Budget[K]:
-        """Return the budget with ``values`` admitted, the first ones first, as far as the limit allows."""
-        current = replace(self, began=now, admitted=frozenset()) if self.is_over(now) else self
-        room = current.limit - len(current.admitted)
-        if room <= 0 or current.admitted.issuperset(values):
-            return current
-        new = dict.fromkeys(value for value in values if value not in current.admitted)
-        return replace(current, admitted=current.admitted.union(list(new)[:room]))
+        """Return the budget with ``values`` admitted in their order, until the limit is reached."""
+        budget = self
+        if self.is_over(now):
+            budget = replace(self, began=now, admitted=frozenset())
+        room = budget.limit - len(budget.admitted)
+        if room <= 0 or budget.admitted.issuperset(values):
+            return budget
+        new_values = [value for value in dict.fromkeys(values) if value not in budget.admitted]
+        return replace(budget, admitted=budget.admitted.union(new_values[:room]))

@@ -1,10 +1,12 @@
-"""Snapshots: immutable values with all that is known of one agent. A failed poll discards nothing.
+"""Snapshots: immutable values with all that is known about one agent. A failed poll discards nothing.
 
-Every poll makes several. They are Structs of msgspec, because a frozen dataclass takes ten times as long to replace.
+Every poll creates several of these values. They are msgspec Structs, because replacing a field of a frozen dataclass
+takes ten times as long.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Generic
@@ -19,7 +21,7 @@ from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad import stats
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
@@ -28,19 +30,23 @@ from nomad_exporter.nomad.stats import Kind, Number
 from nomad_exporter.nomad.token_validity import Validity
 
 REGIONS_PER_HOUR = 16
-"""Maximum number of regions of one agent in an hour: each is another cluster. A region changes only with a restart."""
+"""How many different regions one agent may report in an hour.
+
+Each region adds the series of another cluster. A real agent changes its region only with a restart.
+"""
 
 _ONLY_CLIENT = frozenset({Role.CLIENT})
+_USUAL_SOURCES = tuple(source for source in SOURCES if not source.optional)
 _NO_CERTIFICATES = Certificates()
 _NO_HISTORY = History()
 _NO_IDENTITY = Identity()
 _NO_REPLICATION = Replication()
-_REGIONS: Budget[str] = Budget(REGIONS_PER_HOUR, 3600.0)
+_NEW_REGION_BUDGET: Budget[str] = Budget(REGIONS_PER_HOUR, 3600.0)
 
 
 @dataclass(frozen=True, slots=True)
 class NodeName:
-    """The result of a request for the name of a client's node; ``name`` is empty if the request failed."""
+    """The result of a request for the name of a client's node. ``name`` is empty if the request failed."""
 
     node_id: str
     name: str
@@ -61,11 +67,11 @@ class Reading(Struct, Generic[A], frozen=True):
     node_name: NodeName | None = None
     """The newest result of a request for the node name, if the agent does not report its name."""
     token: Validity | None = None
-    """The validity of the exporter's token, if it ends."""
+    """The validity of the exporter's token, if the token expires."""
     size: int = 0
     """How many bytes the agent sent for the response bodies, before any decompression."""
     was_closed: bool = False
-    """Whether the agent had closed the connection that was to be used again."""
+    """Whether the agent had closed the idle connection that this poll would have reused."""
 
     @property
     def ended(self) -> Instant:
@@ -83,50 +89,55 @@ class SourceState(Struct, Generic[A], frozen=True):
     answer: A | None = None
     answered: Instant | None = None
     last_failure: tuple[Failure, Instant] | None = None
-    """The newest failure and the end of its poll; a later answer does not discard it."""
+    """The newest failure and the end of its poll. A later answer does not discard the failure."""
     polls: int = 0
     failures: int = 0
 
     def after(self, reading: Reading[A]) -> SourceState[A]:
         """Return the state with ``reading`` added.
 
-        A reading is only counted if the server had no leader, or if it began before the newest reading.
+        Only count a reading that began before the newest reading, or that failed because the server had no leader.
         """
-        is_leaderless = isinstance(reading.outcome, Failure) and reading.outcome.is_leaderless
-        if is_leaderless or (self.last and reading.began.monotonic < self.last.began.monotonic):
-            return replace(self, polls=self.polls + 1, failures=self.failures + isinstance(reading.outcome, Failure))
-        counted = replace(self, last=reading, polls=self.polls + 1)
-        if isinstance(reading.outcome, Failure):
-            evidence = self.evidence if reading.outcome.is_own else reading
-            last_failure = reading.outcome, reading.ended
-            return replace(counted, evidence=evidence, failures=self.failures + 1, last_failure=last_failure)
-        return replace(counted, evidence=reading, answer=reading.outcome, answered=reading.ended)
+        outcome = reading.outcome
+        polls = self.polls + 1
+        is_overtaken = self.last is not None and reading.began.monotonic < self.last.began.monotonic
+        if not isinstance(outcome, Failure):
+            if is_overtaken:
+                return replace(self, polls=polls)
+            return replace(self, polls=polls, last=reading, evidence=reading, answer=outcome, answered=reading.ended)
+        counted = replace(self, polls=polls, failures=self.failures + 1)
+        if is_overtaken or outcome.is_leaderless:
+            return counted
+        evidence = self.evidence if outcome.is_own else reading
+        return replace(counted, last=reading, evidence=evidence, last_failure=(outcome, reading.ended))
 
     def cleared(self) -> SourceState[A]:
-        """Return the state of a source that is no longer polled: only the numbers of polls."""
+        """Return the state of a source that is no longer polled. Only the numbers of polls remain."""
         if self.last is None:
             return self
         return replace(self, last=None, evidence=None, answer=None, answered=None, last_failure=None)
 
     @property
     def failure(self) -> Failure | None:
-        """The failure of the newest poll; None if the newest poll succeeded, or if there was no poll."""
-        return self.last.outcome if self.last and isinstance(self.last.outcome, Failure) else None
+        """The failure of the newest poll. None if the newest poll succeeded, or if there was no poll."""
+        if self.last and isinstance(self.last.outcome, Failure):
+            return self.last.outcome
+        return None
 
     def age(self, at: Instant) -> float:
-        """Return the seconds since the newest answer arrived; infinite if there is no answer."""
-        return at.since(self.answered) if self.answered else float("inf")
+        """Return the seconds since the newest answer arrived, or infinity if there is no answer."""
+        return at.since(self.answered) if self.answered else math.inf
 
 
 _UNPOLLED: Mapping[Source[Any], SourceState[Any]] = {source: SourceState(source) for source in SOURCES}
 
 
 Leadership = tuple[str, str]
-"""The configured name of a cluster, and the RPC address of its leader: the same for the leader and its followers."""
+"""The configured name of a cluster, and the RPC address of its leader. A leader and its followers share this value."""
 
 
 class Snapshot(Struct, frozen=True):
-    """All that is known of one agent: ``snapshot[SELF]`` is the state of the source ``self``."""
+    """All that is known about one agent. For example, ``snapshot[SELF]`` is the state of the source ``self``."""
 
     agent: Agent
     states: Mapping[Source[Any], SourceState[Any]] = {}
@@ -137,120 +148,141 @@ class Snapshot(Struct, frozen=True):
     last_poll_ended: Instant | None = None
     """The latest end of a poll of any source."""
     consecutive_failures: int = 0
-    """The polls of ``health`` in a row without any response."""
+    """The number of polls of ``health`` in a row that had no response at all."""
     unresponsive_at: Instant | None = None
     """When the newest of these polls ended."""
     stable_since: Instant | None = None
-    """When an answer to ``self`` first repeated leader and raft configuration; None if the newest changed them."""
+    """Since when the answers to ``self`` repeat the leader and the Raft configuration. None right after a change."""
     identity: Identity = _NO_IDENTITY
     """Who answers ``self``."""
     other_agent: AgentSelf | None = None
     """The newest answer to ``self`` at the address of a discovered agent, if that answer had another ID."""
     unhealthy_since: Instant | None = None
-    """When the first poll began after which the agent did not reach a leader; None while it reaches one."""
+    """The beginning of the first poll that found the agent without a leader. None while it reaches a leader."""
     changed_at: Instant | None = None
     """When the newest poll began that showed a change, such as another leader, or that the server has begun to lag."""
     region: str = ""
-    """The agent's region as answered."""
-    regions: Budget[str] = _REGIONS
-    """The budget of changes of the region."""
+    """The region that the agent has reported."""
+    region_budget: Budget[str] = _NEW_REGION_BUDGET
+    """The regions that the agent has reported in this hour."""
     node_name: NodeName | None = None
     token: Validity | None = None
     """The validity of the token that the agent accepted last."""
     history: History = _NO_HISTORY
-    """Updated by ``transitions.apply``, not by ``after``."""
+    """What later readings are compared with. ``transitions.apply`` updates this field, and ``after`` does not."""
     replication: Replication = _NO_REPLICATION
-    """What a server stores and applies; updated likewise."""
+    """What a server stores and applies. ``transitions.apply`` updates this field, too."""
     contacts: Contacts = {}
     """The last contacts in the answers to ``autopilot``."""
-    news: Reading[Any] | None = None
-    """The newest reading that was more than a repeated answer to ``health``; updated by ``transitions.apply``."""
+    last_significant_reading: Reading[Any] | None = None
+    """The newest reading that was more than a repeated answer to ``health``. ``transitions.apply`` updates it."""
 
     def __getitem__(self, source: Source[A]) -> SourceState[A]:
         """Return the state of ``source``."""
-        return self.states.get(source) or _UNPOLLED[source]
+        return self.states.get(source) or _UNPOLLED.get(source) or SourceState(source)
 
     def after(self, reading: Reading[A]) -> Snapshot:
         """Return the snapshot with ``reading`` added."""
+        ended = reading.ended
+        last_poll_ended = ended
+        if self.last_poll_ended and self.last_poll_ended.monotonic > ended.monotonic:
+            last_poll_ended = self.last_poll_ended
         failures = self._count_failures(reading)
-        last, ended = self.last_poll_ended, reading.ended
         snapshot = replace(
             self,
             states={**self.states, reading.source: self[reading.source].after(reading)},
             certificates=reading.certificates,
-            last_poll_ended=last if last and last.monotonic > ended.monotonic else ended,
+            last_poll_ended=last_poll_ended,
             consecutive_failures=failures,
             unresponsive_at=ended if failures > self.consecutive_failures else self.unresponsive_at,
             node_name=reading.node_name or self.node_name,
         )
         if isinstance(reading.outcome, AgentSelf):
-            snapshot = snapshot._learn(self[SELF].answer, reading.outcome, reading.token, reading.ended)
+            snapshot = snapshot._learn(self[SELF].answer, reading.outcome, reading.token, ended)
         if isinstance(reading.outcome, Autopilot):
-            snapshot = replace(snapshot, contacts=update_contacts(self.contacts, reading.outcome, reading.ended))
-        roles = snapshot.roles
-        return snapshot.cleared(*(source for source in snapshot.states if roles and not source.applies_to(roles)))
+            snapshot = replace(snapshot, contacts=update_contacts(self.contacts, reading.outcome, ended))
+        return snapshot._without_sources_of_other_roles()
+
+    def _without_sources_of_other_roles(self) -> Snapshot:
+        """Return the snapshot without what the agent answered while it had another role."""
+        roles = self.roles
+        if not roles:
+            return self
+        return self.cleared(*(source for source in self.states if not source.applies_to(roles)))
 
     def cleared(self, *sources: Source[Any]) -> Snapshot:
-        """Return the snapshot of an agent whose ``sources`` are not polled: only the numbers of polls are kept."""
+        """Return the snapshot without what is known from ``sources``, except for the numbers of polls."""
+        if not sources:
+            return self
         cleared = {source: self[source].cleared() for source in sources}
-        return replace(self, states={**self.states, **cleared}) if cleared else self
+        return replace(self, states={**self.states, **cleared})
 
     def _learn(self, before: AgentSelf | None, answer: AgentSelf, token: Validity | None, at: Instant) -> Snapshot:
-        """Return the snapshot with what follows from a new answer to ``self``; ``before`` is the answer before.
+        """Return the snapshot with what follows from a new ``answer`` to ``self``.
 
-        ``token`` is the validity of the token that the agent has accepted.
+        ``before`` is the previous answer. ``token`` is the validity of the token that the agent has accepted.
         """
-        is_unchanged = before is not None and (before.leader_address, before.configuration) == (
-            answer.leader_address,
-            answer.configuration,
-        )
-        regions = self.regions.admit([answer.region] if answer.region else [], at)
+        stable_since = None
+        if before and before.leader_address == answer.leader_address and before.configuration == answer.configuration:
+            stable_since = self.stable_since or at
+        region_budget = self.region_budget.admit([answer.region] if answer.region else [], at)
+        identity = self.identity
+        # An answer that a newer answer has overtaken shows nothing about the order of the IDs.
+        if self[SELF].answer is answer:
+            identity = identity.after(answer)
         return replace(
             self,
-            region=answer.region if answer.region in regions.admitted else self.region,
-            regions=regions,
+            region=answer.region if answer.region in region_budget.admitted else self.region,
+            region_budget=region_budget,
             token=token,
             kinds=stats.learn(self.kinds, answer.unknown),
-            stable_since=(self.stable_since or at) if is_unchanged else None,
-            # An answer that a newer one has overtaken shows nothing about the order of the IDs.
-            identity=self.identity.after(answer) if self[SELF].answer is answer else self.identity,
+            stable_since=stable_since,
+            identity=identity,
         )
 
     def _count_failures(self, reading: Reading[Any]) -> int:
-        """Return the number of polls of ``health`` in a row without any response."""
-        failure = reading.outcome if isinstance(reading.outcome, Failure) else None
-        if failure is None or failure.proves_life:
+        """Return the number of polls of ``health`` in a row without any response, including this reading."""
+        failure = reading.outcome
+        if not isinstance(failure, Failure) or failure.proves_life:
             return 0
         # A dead agent fails several sources at once. Only health is polled at an even interval, so only health counts.
         # Other failures, for example of DNS or of a token file, say nothing about the agent.
-        is_counted = reading.source is HEALTH and failure.counts_against_life
-        return self.consecutive_failures + is_counted
+        if reading.source is HEALTH and failure.counts_against_life:
+            return self.consecutive_failures + 1
+        return self.consecutive_failures
 
     @property
     def source_states(self) -> tuple[SourceState[Any], ...]:
-        """The states of all sources, in the order of ``SOURCES``; of one that few agents have only if it was polled."""
-        return tuple(
-            self[source] for source in SOURCES if self[source].polls or not (source.optional or source.once_per_region)
-        )
+        """The states of the sources that every agent has, followed by those of the other sources that were polled."""
+        usual = [self[source] for source in _USUAL_SOURCES]
+        others = [state for source, state in self.states.items() if source not in _USUAL_SOURCES]
+        return (*usual, *others)
 
     @property
     def roles(self) -> frozenset[Role]:
-        """The agent's roles, from the newest answer to ``health`` or ``self``; empty if there is no answer."""
-        health, agent_self = self[HEALTH], self[SELF]
-        if health.answer and (not agent_self.answered or _answered(health) >= _answered(agent_self)):
+        """The agent's roles in the newest answer to ``health`` or ``self``. Empty if there is no answer."""
+        health = self[HEALTH]
+        agent_self = self[SELF]
+        if health.answer and (not agent_self.answered or _answered_at(health) >= _answered_at(agent_self)):
             return health.answer.roles
-        return agent_self.answer.roles if agent_self.answer else frozenset()
+        if agent_self.answer:
+            return agent_self.answer.roles
+        return frozenset()
 
     @property
     def known_roles(self) -> frozenset[Role]:
-        """The roles by which the agent is labelled and counted: as answered, else as configured; empty if unknown."""
+        """The roles by which the agent is labelled and counted. Empty if they are not known.
+
+        These are the roles that the agent has reported, or else its configured roles. An agent that is configured or
+        discovered as a client is always a client.
+        """
         if self.agent.is_client:
             return _ONLY_CLIENT
         return self.roles or self.agent.roles
 
     @property
     def may_be_server(self) -> bool:
-        """Whether the agent may count as a server: as a leader, a peer, a witness or the source of the nodes.
+        """Whether the agent may count as a server: as a leader, a peer, a witness, or a source about its region.
 
         A client runs the jobs of others and can claim anything. So an agent that is configured or discovered only as a
         client never counts as a server.
@@ -259,7 +291,7 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def server_answer(self) -> AgentSelf | None:
-        """The newest answer to ``self`` if the agent counts as a server; None for any other agent."""
+        """The newest answer to ``self`` if the agent counts as a server. None for any other agent."""
         answer = self[SELF].answer
         if answer is None or Role.SERVER not in answer.roles or self.agent.is_client:
             return None
@@ -267,8 +299,15 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def known_region(self) -> str:
-        """The agent's region as answered, however long ago, else as configured; empty if neither is known."""
+        """The region that the agent last reported, or else its configured region. Empty if neither is known."""
         return self.region or self.agent.region
+
+    @property
+    def server_region(self) -> RegionKey | None:
+        """The region about which this server can be asked. None if the agent does not count as a server."""
+        if self.server_answer is None:
+            return None
+        return RegionKey(self.agent.cluster, self.known_region or UNKNOWN_REGION)
 
     @property
     def reaches_leader(self) -> bool:
@@ -281,15 +320,19 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def leadership(self) -> Leadership | None:
-        """The leadership that this server claims or follows; None if it knows no leader."""
+        """The leadership that this server claims or follows. None if it knows no leader."""
         answer = self.server_answer
-        return (self.agent.cluster, answer.leader_address) if answer and answer.leader_address else None
+        if answer is None or not answer.leader_address:
+            return None
+        return self.agent.cluster, answer.leader_address
 
     @property
     def own_leadership(self) -> Leadership | None:
-        """The leadership that followers report if this server leads; None if the agent does not count as a server."""
+        """The leadership that followers report if this server leads. None if the agent does not count as a server."""
         answer = self.server_answer
-        return (self.agent.cluster, answer.member.address) if answer and answer.member else None
+        if answer is None or answer.member is None:
+            return None
+        return self.agent.cluster, answer.member.address
 
     @property
     def is_leader(self) -> bool:
@@ -298,25 +341,27 @@ class Snapshot(Struct, frozen=True):
         return answer is not None and answer.is_leader
 
     def committed_before(self, poll: Instant, follower: AgentSelf) -> Number | None:
-        """Return the index that a ``follower`` of this leader must have stored by its ``poll``; None if not known."""
+        """Return the index that a ``follower`` of this leader must have stored by its ``poll``, if that is known."""
         answer = self[SELF].answer
         # A value from before a failed poll may be old. After a restart, the server may be that of a new cluster, whose
         # entries are counted from 1 again.
         if answer is None or self[SELF].failure or self.history.refused_at:
             return None
-        is_same_cluster = not set(answer.configuration or ()).isdisjoint(follower.configuration or ())
-        return self.replication.committed_before(poll) if is_same_cluster else None
+        is_other_cluster = set(answer.configuration or ()).isdisjoint(follower.configuration or ())
+        if is_other_cluster:
+            return None
+        return self.replication.committed_before(poll)
 
     def is_silent_since(self, source: Source[Any]) -> bool:
         """Return whether the newest poll of ``health`` or ``self`` had no response, after ``source`` was answered."""
-        if not (self[HEALTH].failure or self[SELF].failure):  # As for nearly all agents at every scrape.
-            return False
-        answered = self[source].answered
-        return any(
-            state.failure.counts_as_lost_voter and (answered is None or state.last.ended.since(answered) >= 0)
-            for state in (self[HEALTH], self[SELF])
-            if state.failure and state.last
-        )
+        for state in (self[HEALTH], self[SELF]):
+            failure = state.failure
+            if failure is None or state.last is None or not failure.counts_as_lost_voter:
+                continue
+            answered = self[source].answered
+            if answered is None or state.last.ended.since(answered) >= 0:
+                return True
+        return False
 
     @property
     def is_polled(self) -> bool:
@@ -324,5 +369,5 @@ class Snapshot(Struct, frozen=True):
         return self[HEALTH].last is not None and self[SELF].last is not None
 
 
-def _answered(state: SourceState[Any]) -> float:
-    return state.answered.monotonic if state.answered else float("-inf")
+def _answered_at(state: SourceState[Any]) -> float:
+    return state.answered.monotonic if state.answered else -math.inf

@@ -1,23 +1,24 @@
-"""The store: the newest snapshot of every agent, and the rendering of each snapshot."""
+"""The store of agents: the newest snapshot of every agent, and its rendered metrics."""
 
 from __future__ import annotations
 
+import math
 import threading
-from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable
 from typing import Any, Generic, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from nomad_exporter.agents.events import Change
-from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
+from nomad_exporter.agents.first_polls import FirstPolls
+from nomad_exporter.agents.servers import ServerIndex
+from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import HEALTH, NODES, SELF, SOURCES, Source
-from nomad_exporter.nomad.sources.nodes import OWN_NAMES, NodeNames, Nodes
+from nomad_exporter.nomad.sources import Source
 from nomad_exporter.nomad.stats import Number
 
 R = TypeVar("R")
@@ -31,222 +32,124 @@ class Entry(Struct, Generic[R], frozen=True):
 
 
 Render = Callable[[Snapshot, Source[Any] | None, R | None], R]
-"""Renders a snapshot, given the one source that changed and the previous rendering; both are None the first time."""
+"""Renders a snapshot, given the one source that changed and the previous rendering. Both are None the first time."""
 
 
 class Store(Generic[R]):
-    """The newest snapshot of every configured agent, in the order of the configuration.
+    """The newest snapshot of every monitored agent, in the order of the configuration. Safe for threads.
 
-    ``render`` is called once per reading, so a scrape only joins what is already rendered. Reading needs no lock:
-    an entry is replaced as a whole.
+    ``render`` is called once for each reading, so a scrape only joins what is already rendered. Reading entries needs
+    no lock, because an entry is always replaced as a whole.
     """
 
     def __init__(self, agents: Iterable[Agent], render: Render[R]) -> None:
-        self._lock = threading.Lock()
         self._render = render
-        self._sources = frozenset[Source[Any]](SOURCES)
-        self._entries = {agent.key: self._new_entry(agent) for agent in agents}
-        self._index_names()
-        self._pending = set(self._entries)
-        self._unpolled = self._count_unpolled()
-        self._polled_clusters: frozenset[str] = frozenset()
-        # So that the leader of a server, and its followers, are found without a search through the fleet.
-        self._peers: defaultdict[Leadership, set[AgentKey]] = defaultdict(set)
-        self._by_rpc_address: dict[Leadership, AgentKey] = {}
-        self._last_activity = Instant(0.0, float("-inf"))
+        self._lock = threading.Lock()
+        self._entries: dict[AgentKey, Entry[R]] = {}
+        self._servers = ServerIndex()
+        self._first_polls = FirstPolls()
+        self._clusters_by_name: dict[str, list[str]] = {}
+        self._enabled_sources: frozenset[Source[Any]] | None = None  # None until ``keep`` limits them.
+        self._last_activity = Instant(0.0, -math.inf)
         self._is_stopped = False
-        self._node_names: Mapping[tuple[str, str], NodeNames] = {}
+        self.shared_names: frozenset[str] = frozenset()
+        """The names that agents of several clusters have."""
+        self.replace(agents)
 
     def record(self, agent: Agent, reading: Reading[Any]) -> tuple[Change, ...]:
-        """Record a reading and return the changes it caused.
+        """Record a reading, and return the changes that it caused.
 
-        The reading is discarded if ``agent`` is no longer configured, or is configured with other settings, or if its
-        source is no longer polled, or after ``stop``.
+        Discard the reading if a reload has removed or changed the agent, if its source is disabled, or after ``stop``.
         """
         with self._lock:
             entry = self._entries.get(agent.key)
-            if self._is_stopped or reading.source not in self._sources:
-                return ()
             if entry is None or entry.snapshot.agent != agent:
                 return ()
-            if isinstance(reading.outcome, Nodes):
-                reading = replace(reading, outcome=self._named(reading.outcome, entry.snapshot))
-            snapshot, changes = apply(entry.snapshot, reading, self._committed(agent, reading))
-            self._entries[agent.key] = Entry(snapshot, self._render(snapshot, reading.source, entry.rendered))
-            if reading.source is SELF:
-                self._move(agent.key, entry.snapshot.leadership, snapshot.leadership)
-                self._index_address(entry.snapshot, snapshot)
-            if reading.source.once_per_region and snapshot[reading.source].answer is reading.outcome:
-                self._clear(reading.source, self._others_in_region(snapshot))
+            if self._is_stopped or not self._is_enabled(reading.source):
+                return ()
+            snapshot, changes = apply(entry.snapshot, reading, self._committed_index(agent, reading))
+            self._put(snapshot, reading.source, entry)
             if snapshot.is_polled and not entry.snapshot.is_polled:
-                self._pending.discard(agent.key)
-                self._unpolled[agent.cluster] -= 1
-                self._update_polled_clusters()
+                self._first_polls.record(agent)
             return changes
 
-    def name_nodes(self, names: Mapping[tuple[str, str], NodeNames]) -> None:
-        """Give the nodes of each cluster and region these names, in the newest list of nodes and in later ones."""
-        with self._lock:
-            self._node_names = names
-            for key in [key for keys in self._peers.values() for key in keys]:
-                self._entries[key] = self._with_named_nodes(self._entries[key])
+    def _is_enabled(self, source: Source[Any]) -> bool:
+        return self._enabled_sources is None or source in self._enabled_sources
 
-    def _with_named_nodes(self, entry: Entry[R]) -> Entry[R]:
-        state = entry.snapshot[NODES]
-        nodes = self._named(state.answer, entry.snapshot) if state.answer else None
-        if nodes is state.answer:
-            return entry
-        snapshot = replace(entry.snapshot, states={**entry.snapshot.states, NODES: replace(state, answer=nodes)})
-        # After a failed poll, the answer of its source is rendered again only together with all others.
-        changed_source = None if state.failure else NODES
-        return Entry(snapshot, self._render(snapshot, changed_source, entry.rendered))
-
-    def _named(self, nodes: Nodes, server: Snapshot) -> Nodes:
-        return nodes.with_names(self._node_names.get((server.agent.cluster, server.known_region), OWN_NAMES))
-
-    def _committed(self, agent: Agent, reading: Reading[Any]) -> Number | None:
-        """Return the index that a follower must have stored by this poll, as far as its leader is monitored."""
+    def _committed_index(self, agent: Agent, reading: Reading[Any]) -> Number | None:
+        """Return the index that a follower must have stored by this poll. Return None if its leader is not known."""
         answer = reading.outcome
         if not isinstance(answer, AgentSelf) or answer.is_leader:
             return None
-        leader, _ = self._find_peers((agent.cluster, answer.leader_address))
-        return leader.committed_before(reading.began, answer) if leader else None
+        leader = self._servers.find_leader((agent.cluster, answer.leader_address))
+        if leader is None:
+            return None
+        return leader.committed_before(reading.began, answer)
 
-    def find_behind(self, agent: Agent) -> list[Agent]:
-        """Return the servers that seem behind their leader since the newest answer of ``agent``.
-
-        A leader is behind, too, if it has not committed its own newest entry, or has not answered since its election.
-        """
-        with self._lock:
-            entry = self._entries.get(agent.key)
-            leadership = entry.snapshot.leadership if entry else None
-            leader, peers = self._find_peers(leadership)
-            if leader is None:
-                return self._find_new_leader(leadership, agent)
-            is_leader = leader.agent == agent
-            if is_leader:
-                followers = [*peers, *self._find_leaderless(leader)]
-            else:
-                followers = [peer for peer in peers if peer.agent == agent]
-            behind = [each.agent for each in followers if each.replication.seems_behind(leader.replication)]
-            if is_leader and leader.replication.needs_second_look:
-                behind.append(agent)
-            return behind
-
-    def _find_leaderless(self, leader: Snapshot) -> list[Snapshot]:
-        """Return the voters that are healthy now, although their last answer to ``self`` named no leader."""
-        answer = leader.server_answer
-        voters = answer.voters if answer else ()
-        keys = [self._by_rpc_address.get((leader.agent.cluster, voter.address)) for voter in voters]
-        servers = [self._entries[key].snapshot for key in keys if key]
-        return [server for server in servers if server.leadership is None and server.reaches_leader]
-
-    def _find_new_leader(self, leadership: Leadership | None, follower: Agent) -> list[Agent]:
-        """Return the responding server that a follower names as its leader, without which no log can be compared."""
-        key = self._by_rpc_address.get(leadership) if leadership else None
-        entry = self._entries.get(key) if key and key != follower.key else None
-        if entry is None or entry.snapshot[SELF].failure or entry.snapshot[HEALTH].failure:
-            return []
-        return [entry.snapshot.agent]
-
-    def is_first_peer(self, agent: Agent) -> bool:
-        """Return whether ``agent`` is the first, by name, of the servers that reach their leader and keep up with it.
-
-        Only servers that report the same leader as the agent count. If the first one dies, the next one takes its place
-        as soon as a poll of ``health`` shows it.
-        """
-        with self._lock:
-            entry = self._entries.get(agent.key)
-            _, peers = self._find_peers(entry.snapshot.leadership if entry else None)
-            # A server that lags answers, too, but with old states.
-            able = (peer.agent.key for peer in peers if peer.reaches_leader and peer.replication.keeps_up)
-            return agent.key == min(able, default=None)
-
-    def _others_in_region(self, snapshot: Snapshot) -> list[AgentKey]:
-        """Return the keys of the other monitored servers of a region, whatever leader they report."""
-        cluster, region = snapshot.agent.cluster, snapshot.known_region
-        servers = (key for (of, _), keys in self._peers.items() if of == cluster for key in keys)
-        return [
-            key for key in servers if key != snapshot.agent.key and self._entries[key].snapshot.known_region == region
-        ]
-
-    def _find_peers(self, leadership: Leadership | None) -> tuple[Snapshot | None, list[Snapshot]]:
-        """Return the monitored leader, if there is one, and all monitored servers that report its leadership."""
-        peers = [self._entries[key].snapshot for key in self._peers.get(leadership, ())] if leadership else []
-        return next((peer for peer in peers if peer.is_leader), None), peers
-
-    def _move(self, key: AgentKey, before: Leadership | None, after: Leadership | None) -> None:
-        """Record which leadership an agent reports, and no leadership that nobody reports any more."""
-        if before and before != after:
-            self._peers[before].discard(key)
-            if not self._peers[before]:
-                del self._peers[before]
-        if after:
-            self._peers[after].add(key)
-
-    def _index_address(self, before: Snapshot | None, after: Snapshot) -> None:
-        """Record under which RPC address followers would name a server as their leader."""
-        if before and (old := before.own_leadership) and self._by_rpc_address.get(old) == after.agent.key:
-            del self._by_rpc_address[old]
-        if new := after.own_leadership:
-            self._by_rpc_address[new] = after.agent.key
+    def _put(self, snapshot: Snapshot, changed_source: Source[Any], before: Entry[R]) -> None:
+        """Render and keep the newest snapshot of an agent. The caller holds the lock."""
+        rendered = self._render(snapshot, changed_source, before.rendered)
+        self._entries[snapshot.agent.key] = Entry(snapshot, rendered)
+        self._servers.update(snapshot)
 
     def replace(self, agents: Iterable[Agent]) -> None:
-        """Replace the configured agents; an agent at the same address keeps its snapshot."""
+        """Replace the monitored agents. An agent that keeps its name and its address also keeps its snapshot."""
         with self._lock:
-            before = self._entries
-            entries = {agent.key: self._entry_after(before.get(agent.key), agent) for agent in agents}
-            # With discovery, the first agents come here. They are pending before readers see them, who take no lock.
-            self._pending = entries.keys() & (self._pending if before else entries)
+            entries = {agent.key: self._entry_for(agent) for agent in agents}
+            snapshots = [entry.snapshot for entry in entries.values()]
+            # Readers take no lock, so new agents must count as pending before readers can see them.
+            self._first_polls.replace(snapshots)
             self._entries = entries
+            self._servers = ServerIndex(snapshots)
             self._index_names()
-            self._peers.clear()
-            self._by_rpc_address.clear()
-            for key, entry in self._entries.items():
-                self._move(key, None, entry.snapshot.leadership)
-                self._index_address(None, entry.snapshot)
-            self._unpolled = self._count_unpolled()
-            self._update_polled_clusters()
 
-    def _count_unpolled(self) -> Counter[str]:
-        """Return the number of agents that have not been polled yet, by the name of their cluster, zeros included."""
-        unpolled: Counter[str] = Counter()
-        for entry in self._entries.values():
-            unpolled[entry.snapshot.agent.cluster] += not entry.snapshot.is_polled
-        return unpolled
+    def _entry_for(self, agent: Agent) -> Entry[R]:
+        """Return the entry with which ``agent`` goes on after a reload or a round of discovery."""
+        before = self._entries.get(agent.key)
+        if before is None:
+            return self._rendered_anew(Snapshot(agent))
+        old = before.snapshot.agent
+        if old is agent or (old == agent and old.registration == agent.registration):
+            return before
+        if old.address != agent.address:
+            return self._rendered_anew(Snapshot(agent))
+        snapshot = replace(before.snapshot, agent=agent)
+        if old.id != agent.id:
+            # The counters go on, but the answers came from the agent's predecessor.
+            snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
+        return self._rendered_anew(snapshot)
 
-    def _update_polled_clusters(self) -> None:
-        # A cluster that was polled once stays in the set when agents are added.
-        polled = {cluster for cluster, number in self._unpolled.items() if number == 0}
-        self._polled_clusters = frozenset(polled | (self._unpolled.keys() & self._polled_clusters))
+    def _rendered_anew(self, snapshot: Snapshot) -> Entry[R]:
+        return Entry(snapshot, self._render(snapshot, None, None))
 
-    @property
-    def polled_clusters(self) -> frozenset[str]:
-        """The names of the clusters of which every agent has been polled at some time, successfully or not."""
-        return self._polled_clusters
+    def _index_names(self) -> None:
+        clusters_by_name: dict[str, list[str]] = {}
+        for cluster, name in self._entries:
+            clusters_by_name.setdefault(name, []).append(cluster)
+        self._clusters_by_name = clusters_by_name
+        self.shared_names = frozenset(name for name, clusters in clusters_by_name.items() if len(clusters) > 1)
 
     def keep(self, sources: Collection[Source[Any]]) -> None:
-        """Keep only these ``sources``: discard what is known of the others, except for the numbers of polls."""
+        """Enable only these ``sources``. Discard what is known from other sources, except for the numbers of polls."""
         with self._lock:
-            self._sources = frozenset(sources)
-            for source in set(SOURCES) - self._sources:
-                self._clear(source, tuple(self._entries))
+            self._enabled_sources = frozenset(sources)
+            for key, entry in self._entries.items():
+                for source in entry.snapshot.states.keys() - self._enabled_sources:
+                    self._clear(source, key)
 
-    def _clear(self, source: Source[Any], keys: Iterable[AgentKey]) -> None:
-        """Discard what is known of ``source`` from these agents, except for the numbers of polls."""
-        for key in keys:
-            entry = self._entries[key]
-            if entry.snapshot[source].last:
-                snapshot = entry.snapshot.cleared(source)
-                self._entries[key] = Entry(snapshot, self._render(snapshot, source, entry.rendered))
+    def clear(self, source: Source[Any], agents: Iterable[Agent]) -> None:
+        """Discard what is known about these agents from ``source``, except for the numbers of polls."""
+        with self._lock:
+            for agent in agents:
+                self._clear(source, agent.key)
 
-    @property
-    def pending(self) -> int:
-        """The number of agents, of the first ones that were monitored, whose first polls have not ended."""
-        return len(self._pending)
+    def _clear(self, source: Source[Any], key: AgentKey) -> None:
+        entry = self._entries.get(key)
+        if entry and entry.snapshot[source].last:
+            self._put(entry.snapshot.cleared(source), source, entry)
 
     def stop(self) -> None:
-        """Discard all further readings: the end of the exporter closes connections, which is no fault of an agent."""
+        """Discard all further readings. The exporter closes its connections when it ends, which is no agent's fault."""
         self._is_stopped = True
 
     def record_activity(self, at: Instant) -> None:
@@ -255,48 +158,48 @@ class Store(Generic[R]):
 
     @property
     def last_activity(self) -> Instant:
-        """When a poll last started or ended; the start of polling if that is later."""
+        """When a poll last started or ended, or when polling was started if that is later."""
         return self._last_activity
 
-    def entries(self) -> tuple[Entry[R], ...]:
-        """Return the entries of all agents, in the order of the configuration."""
-        return tuple(self._entries.values())
+    @property
+    def pending(self) -> int:
+        """How many of the agents that the exporter started with have not been polled yet."""
+        return len(self._first_polls.pending)
+
+    @property
+    def polled_clusters(self) -> frozenset[str]:
+        """The names of the clusters of which every agent had been polled at some time, successfully or not."""
+        return self._first_polls.polled_clusters
 
     @property
     def size(self) -> int:
         """The number of agents."""
         return len(self._entries)
 
+    def entries(self) -> tuple[Entry[R], ...]:
+        """Return the entries of all agents, in the order of the configuration."""
+        return tuple(self._entries.values())
+
     def get(self, name: str, cluster: str = DEFAULT_CLUSTER) -> Entry[R] | None:
-        """Return the entry of an agent; None if there is no such agent."""
+        """Return the entry of an agent, or None if there is no such agent."""
         return self._entries.get((cluster, name))
 
     def find(self, name: str) -> list[Entry[R]]:
-        """Return the entries of the agents with this name, one at most of each cluster."""
-        return [entry for cluster in self._clusters.get(name, ()) if (entry := self.get(name, cluster))]
+        """Return the entries of the agents with this name. Each cluster has at most one such agent."""
+        entries = [self.get(name, cluster) for cluster in self._clusters_by_name.get(name, ())]
+        return [entry for entry in entries if entry]
 
-    def _index_names(self) -> None:
-        clusters: dict[str, list[str]] = {}
-        for cluster, name in self._entries:
-            clusters.setdefault(name, []).append(cluster)
-        self._clusters = clusters
-        self.shared_names = frozenset(name for name in clusters if len(clusters[name]) > 1)
+    def regions(self) -> frozenset[RegionKey]:
+        """Return the regions of which a server has answered ``self``."""
+        with self._lock:
+            return self._servers.regions()
 
-    def _entry_after(self, before: Entry[R] | None, agent: Agent) -> Entry[R]:
-        """Return the entry of ``agent`` after a reload; what is known of it is kept at the same address."""
-        if before is None:
-            return self._new_entry(agent)
-        old = before.snapshot.agent
-        if old is agent or (old == agent and old.registration == agent.registration):
-            return before
-        if old.address != agent.address:
-            return self._new_entry(agent)
-        snapshot = replace(before.snapshot, agent=agent)
-        if old.id != agent.id:
-            # The counters go on, but the answers were those of its predecessor.
-            snapshot = replace(snapshot.cleared(*SOURCES), other_agent=None)
-        return Entry(snapshot, self._render(snapshot, None, None))
+    def servers_of(self, region: RegionKey) -> list[Snapshot]:
+        """Return the servers that have answered ``self`` with this region, whether or not they still respond."""
+        with self._lock:
+            return self._servers.servers_of(region)
 
-    def _new_entry(self, agent: Agent) -> Entry[R]:
-        snapshot = Snapshot(agent)
-        return Entry(snapshot, self._render(snapshot, None, None))
+    def find_behind(self, agent: Agent) -> list[Agent]:
+        """Return the servers to poll again, because they seem behind their leader now that ``agent`` has answered."""
+        with self._lock:
+            return self._servers.find_behind(agent)

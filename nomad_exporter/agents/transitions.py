@@ -57,7 +57,7 @@ def apply(
         replication=replication,
         unhealthy_since=unhealthy_since,
         changed_at=changed_at,
-        news=reading,
+        last_significant_reading=reading,
     )
     return snapshot, changes
 

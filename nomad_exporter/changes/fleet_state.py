@@ -112,7 +112,11 @@ def known_about(agent: Agent, known: KnownAgent | None) -> KnownAgent:
 
 def _is_still_valid(known: KnownAgent, snapshot: Snapshot, now: Instant) -> bool:
     """Return whether a new evaluation of the snapshot can be skipped."""
-    return known.reading is snapshot.news and known.agent is snapshot.agent and now.monotonic < known.expires_at
+    return (
+        known.reading is snapshot.last_significant_reading
+        and known.agent is snapshot.agent
+        and now.monotonic < known.expires_at
+    )
 
 
 def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
@@ -131,7 +135,7 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     intervals = READY_INTERVALS if state is AgentState.READY else 1
     expires_at = now.monotonic + intervals * thresholds.max_health_interval
     is_client = snapshot.known_roles == {Role.CLIENT}
-    return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.news, expires_at, is_client)
+    return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.last_significant_reading, expires_at, is_client)
 
 
 def update_clusters(

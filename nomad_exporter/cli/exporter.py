@@ -39,7 +39,7 @@ def run_exporter(raw: RawSettings, *, only_check: bool, auto_reload: bool) -> in
             return _check_config(config, file)
         # ``locate`` needs only the settings. The entries of thousands of agents would use memory for the whole run.
         file = replace(file, agents=None)
-        from nomad_exporter.app.exporter import run
+        from nomad_exporter.app.process import run
 
         return run(config, load, watch)
     except ConfigError as error:

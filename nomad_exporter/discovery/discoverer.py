@@ -14,10 +14,12 @@ from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network, Waiting
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.regions.nodes.source import NODES
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 ROUND_SECONDS = 30.0
@@ -43,6 +45,7 @@ class Discoverer:
     def __init__(
         self,
         store: Store[Any],
+        regions: RegionStore[Any],
         *,
         clock: Clock,
         transport: Callable[[Agent, SharedCredentials, Network], Transport],
@@ -50,6 +53,7 @@ class Discoverer:
         on_round: Callable[[], object],
     ) -> None:
         self._store = store
+        self._regions = regions
         self._clock = clock
         self._transport = transport
         self._waiting = waiting
@@ -92,6 +96,7 @@ class Discoverer:
             deadline=self._clock() + ROUND_SECONDS,
             listed=[snapshot.agent for snapshot in polled if not snapshot.agent.is_discovered],
             polled=polled,
+            find_nodes=lambda region: self._regions.get(RegionKey(cluster, region), NODES),
             max_age=interval,
         )
         with self._waiting():

@@ -13,7 +13,8 @@ from nomad_exporter.nomad.agent import Address, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, node_details
-from nomad_exporter.nomad.sources.nodes import DOWN, NODES_INDEX, Node, Nodes, matching_nodes
+from nomad_exporter.regions.nodes.model import DOWN, Node, Nodes
+from nomad_exporter.regions.nodes.source import NODES_INDEX, matching_nodes
 
 FILTER_VERSION = (1, 3)
 """The first version of Nomad that filters nodes. Older versions ignore a filter without an error."""
@@ -105,6 +106,9 @@ def _read_nodes(
     is_older = before.cache_key and not head.has_leader and (index or 0) < before.cache_key[0]
     if is_older or (cache_key and cache_key == before.cache_key):
         return before
+    # In a busy cluster, the index moves although no node changes. The servers then need not apply the filters again.
+    if polled and polled.listed is before.nodes and before.cache_key and before.cache_key[1] == seed.rules:
+        return replace(before, cache_key=cache_key)
     can_filter = all(_version(server) >= FILTER_VERSION for server in gossip if server.status == "alive")
     if seed.seed.filter and not can_filter:
         raise Unanswered(_TOO_OLD)

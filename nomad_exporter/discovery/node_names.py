@@ -7,8 +7,9 @@ from collections.abc import Container, Iterable, Mapping
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources.nodes import NodeNames
+from nomad_exporter.regions.nodes.model import NodeNames
 
 
 def name_nodes(
@@ -59,10 +60,10 @@ def _nodes_of_servers(
     return by_node_id
 
 
-def node_names(discoveries: Iterable[Discovery]) -> Mapping[tuple[str, str], NodeNames]:
+def node_names(discoveries: Iterable[Discovery]) -> Mapping[RegionKey, NodeNames]:
     """Return the names of the nodes by cluster and region."""
     return {
-        (discovery.cluster, name): region.node_names
+        RegionKey(discovery.cluster, name): region.node_names
         for discovery in discoveries
         for name, region in discovery.regions.items()
     }

@@ -17,8 +17,9 @@ from nomad_exporter.discovery.server_search import ServerSearch
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
-from nomad_exporter.nomad.sources import MEMBERS, NODES
-from nomad_exporter.nomad.sources.nodes import Nodes
+from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.regions.listing import confirmed_id
+from nomad_exporter.regions.nodes.model import Nodes
 
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 
@@ -100,7 +101,7 @@ def _best_inventory(
     """
     best: tuple[Sequence[Member], Inventory] | None = None
     failures = []
-    polled_nodes = _polled_nodes(own_ids, context)
+    polled_nodes = _stored_nodes(seed.region, own_ids, context)
     for agent in candidates:
         own_context = context if agent is candidates[-1] else context.with_half_the_time()
         cached = best[1].clients if best else before.inventory.clients
@@ -131,14 +132,18 @@ def _require_own_cluster(gossip: Sequence[Member], own_ids: frozenset[str]) -> N
         raise Unanswered(OTHER_CLUSTER)
 
 
-def _polled_nodes(own_ids: frozenset[str], context: RoundContext) -> Nodes | None:
-    """Return the list of nodes for which a server of the region was polled anyway, if that list is recent."""
-    now = context.clock()
+def _stored_nodes(region: str, own_ids: frozenset[str], context: RoundContext) -> Nodes | None:
+    """Return the list of nodes from the store of regions, if it is recent and came from a server with one of the IDs.
+
+    The round then need not fetch the list again.
+    """
+    listing = context.find_nodes(region)
+    if listing is None or context.clock().since(listing.answered) > context.max_age:
+        return None
+    if not listing.server.id or listing.server.id not in own_ids:
+        return None
+    # If another process now answers at the server's address, the cluster may have been rebuilt with other nodes.
     for snapshot in context.polled:
-        answer = snapshot.server_answer
-        if answer is None or answer.member is None or answer.member.id not in own_ids:
-            continue
-        is_same_process = not (snapshot.other_agent or snapshot.history.may_have_restarted)
-        if is_same_process and snapshot[NODES].age(now) <= context.max_age:
-            return snapshot[NODES].answer
+        if snapshot.agent.key == listing.server.agent and confirmed_id(snapshot) == listing.server.id:
+            return listing.answer
     return None

@@ -15,7 +15,7 @@ from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.discovery.servers import Servers, server_registration
 from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources.nodes import DOWN, Node
+from nomad_exporter.regions.nodes.model import DOWN, Node
 
 LOST_SECONDS = 900.0
 """How long a dead machine is polled after the servers have given it up. Its alert needs ten minutes."""

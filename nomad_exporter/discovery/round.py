@@ -16,6 +16,8 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF, Reply, Source
+from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.nodes.model import Nodes
 
 Ask = Callable[[Source[Any]], Any]
 """Polls a source of one agent, and returns the answer. Raises Unanswered."""
@@ -47,8 +49,10 @@ class RoundContext:
     """The agents of the cluster that the configuration lists."""
     polled: Sequence[Snapshot] = ()
     """The monitored agents of the cluster."""
+    find_nodes: Callable[[str], Listing[Nodes] | None] = lambda _: None
+    """Returns the list of nodes of a region of this cluster from the store of regions, given the region's name."""
     max_age: float = 0.0
-    """How old a polled list of nodes may be for the round to use it."""
+    """How old that list may be for the round to use it."""
 
     @cached_property
     def listed_agents(self) -> ListedAgents:

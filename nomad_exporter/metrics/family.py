@@ -86,3 +86,8 @@ def counts(values: Iterable[str], known: Iterable[str]) -> Samples:
     """Return how often each ``known`` value occurs in ``values``, zeros included."""
     occurrences = Counter(values)
     return [((value,), occurrences[value]) for value in known]
+
+
+def with_leading_labels(values: tuple[str, ...], samples: Samples) -> Samples:
+    """Return the samples with these label ``values`` before their own label values."""
+    return [((*values, *own_values), number) for own_values, number in samples]

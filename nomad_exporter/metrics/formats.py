@@ -6,7 +6,7 @@ Text 0.0.4 and OpenMetrics 1.0 have the same sample lines. They differ in the he
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import StrEnum
 from functools import lru_cache
 
@@ -40,6 +40,11 @@ def format_label(name: str, value: str) -> str:
     return f'{name}="{value.translate(_ESCAPES)}"'
 
 
+def name_labels(name: str, cluster: str) -> str:
+    """Return the labels of every series about an agent or a node: ``agent="s1",nomad_cluster="default"``."""
+    return ",".join((format_label("agent", name), format_label("nomad_cluster", cluster)))
+
+
 def format_value(value: Number) -> str:
     """Return a number as Go parses it: an integer in full, and a float with the fewest digits that preserve it."""
     if isinstance(value, float) and not math.isfinite(value):
@@ -58,6 +63,15 @@ def render_family(family: Family[T], subject: T, labels: str) -> bytes:
     if len(samples) > 1:
         samples = unique_samples(samples).items()
     return format_samples(family.name, family.labels, samples, labels)
+
+
+Chunks = tuple[bytes, ...]
+"""Rendered sample lines, with one chunk for each family of a table, in the order of the table."""
+
+
+def render_table(table: Sequence[Family[T]], subject: T, labels: str) -> Chunks:
+    """Render the sample lines of each family of ``table``, as ``render_family`` does."""
+    return tuple([render_family(family, subject, labels) for family in table])
 
 
 def unique_samples(samples: Samples) -> dict[tuple[str, ...], Number]:

@@ -1,4 +1,4 @@
-"""The page of metrics: joins the rendered chunks of all agents at each scrape, and renders what depends on the time."""
+"""The ``/metrics`` response: joins the lines that were rendered before, and renders what depends on the time."""
 
 from __future__ import annotations
 
@@ -10,21 +10,34 @@ from typing import Any
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.families import ANSWERS
+from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
-from nomad_exporter.metrics.families.nodes import NODES as NODE_FAMILIES
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
-from nomad_exporter.metrics.families.verdicts import CLUSTERS, VERDICTS, AgentAtScrape
+from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
 from nomad_exporter.metrics.family import Family, Header, Lifetime, T
-from nomad_exporter.metrics.formats import Format, format_header, format_label, format_value, render_family
-from nomad_exporter.metrics.render import CATALOGUE, Chunks, Rendered, RenderedAnswer
-from nomad_exporter.nomad.sources import NODES, SELF, Source
+from nomad_exporter.metrics.formats import Chunks, Format, format_header, format_label, format_value, render_family
+from nomad_exporter.metrics.render import Rendered, RenderedAnswer
+from nomad_exporter.metrics.render_region import RenderedListing
+from nomad_exporter.metrics.subject_metrics import SubjectMetrics
+from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import Evaluation
 
 UNKNOWN_LIMIT = 200
 """Maximum number of families of unknown stats in one exposition, over all agents."""
+
+
+_HEADERS: Mapping[Format, Mapping[str, bytes]] = {
+    form: {family.name: format_header(family.header, form) for table in CATALOGUE for family in table}
+    for form in Format
+}
+"""The header of each family of the catalogue, by its name."""
+
+_Section = tuple[bytes, Iterable[bytes]]
+"""The header of a family, and its sample lines in chunks."""
 
 
 def render_page(
@@ -37,71 +50,71 @@ def render_page(
 ) -> bytes:
     """Render the series of all ``entries``, whose ``evaluations`` are in the same order, and of the ``clusters``.
 
-    Answers older than ``max_age`` seconds are left out. The trailer of the format is not included.
+    Leave out answers that are older than ``max_age`` seconds. The result does not include the trailer of the format.
     """
+    rendered = [entry.rendered for entry in entries]
     agents = [AgentAtScrape(evaluation, now, max_age) for evaluation in evaluations]
-    parts: list[bytes] = []
-    for header, chunks in _sections([entry.rendered for entry in entries], agents, clusters, format):
-        if samples := b"".join(chunks):
-            parts += header, samples
-    return b"".join(parts)
+    return _join(_sections(rendered, agents, clusters, format))
+
+
+def render_regions(listings: Iterable[RenderedListing], format: Format) -> bytes:
+    """Render the series of what the servers know about their regions."""
+    by_subject: dict[SubjectMetrics[Any, Any], list[RenderedListing]] = {}
+    for listing in listings:
+        by_subject.setdefault(listing.metrics, []).append(listing)
+    sections: list[_Section] = []
+    for metrics, own_listings in by_subject.items():
+        headers = {family.name: format_header(family.header, format) for family in metrics.families}
+        regions = [listing.region_chunks for listing in own_listings]
+        items = [chunks for listing in own_listings for chunks in listing.item_chunks.values()]
+        sections += _table_sections(metrics.region_families, regions, headers)
+        sections += _table_sections(metrics.item_families, items, headers)
+    return _join(sections)
 
 
 def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[Rendered]], format: Format) -> bytes:
-    """Render the series about discovery; ``entries`` are those of the whole fleet."""
-    samples = {
-        family.name: b"".join([render_family(family, each, "") for each in discoveries])
-        for family in DISCOVERY
-        if discoveries
-    }
-    samples[OMITTED_TARGETS.name] = render_family(OMITTED_TARGETS, [entry.snapshot for entry in entries], "")
-    return b"".join([_HEADERS[format][name] + lines for name, lines in samples.items() if lines])
+    """Render the series about discovery. ``entries`` must have the whole fleet."""
+    headers = _HEADERS[format]
+    sections: list[_Section] = []
+    for family in DISCOVERY:
+        chunks = [render_family(family, discovery, "") for discovery in discoveries]
+        sections.append((headers[family.name], chunks))
+    omitted_targets = render_family(OMITTED_TARGETS, [entry.snapshot for entry in entries], "")
+    sections.append((headers[OMITTED_TARGETS.name], [omitted_targets]))
+    return _join(sections)
 
 
-_HEADERS: Mapping[Format, Mapping[str, bytes]] = {
-    form: {family.name: format_header(family.header, form) for table in CATALOGUE for family in table}
-    for form in Format
-}
-"""The header of each known family, by its name."""
-
-_Section = tuple[bytes, Iterable[bytes]]
-"""The header of a family, and its sample lines in chunks."""
+def _join(sections: Iterable[_Section]) -> bytes:
+    """Return the text of all sections that have samples."""
+    parts: list[bytes] = []
+    for header, chunks in sections:
+        samples = b"".join(chunks)
+        if samples:
+            parts.append(header)
+            parts.append(samples)
+    return b"".join(parts)
 
 
 def _sections(
     rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape], clusters: Sequence[ClusterState], format: Format
 ) -> Iterator[_Section]:
     headers = _HEADERS[format]
-    yield headers[AGENT_INFO.name], [agent.agent for agent in rendered]
+    yield headers[AGENT_INFO.name], [lines.agent_info for lines in rendered]
     for cluster_family in CLUSTERS:
-        chunks = [render_family(cluster_family, cluster, "") for cluster in clusters]
-        yield headers[cluster_family.name], chunks
-    # Each region once, with the same answer as in the state of its cluster.
-    answers = {cluster.nodes for cluster in clusters}
-    regions = [agent.nodes for agent in rendered if agent.nodes and agent.snapshot[NODES].answer in answers]
-    nodes = [chunks for region in regions for chunks in region.values()]
-    yield from _table_sections(NODE_FAMILIES, nodes, headers)
-    labelled = [(agent, each.labels) for agent, each in zip(agents, rendered, strict=True)]
+        yield headers[cluster_family.name], [render_family(cluster_family, cluster, "") for cluster in clusters]
+    labelled = [(agent, lines.labels) for agent, lines in zip(agents, rendered, strict=True)]
     for family in VERDICTS:
         yield headers[family.name], [_render_at_scrape(family, labelled)]
-    yield from _table_sections(POLLS, [chunks for agent in rendered for chunks in agent.polls.values()], headers)
-    omitted = [answer.omitted for agent in rendered for answer in agent.answers.values()]
-    yield headers[OMITTED.name], omitted
-    yield from _table_sections(TRANSITIONS, [agent.history for agent in rendered], headers)
-    for source, table in ANSWERS.items():
-        if not any(source in agent.answers for agent in rendered):
-            continue
-        exported = _exported(source, rendered, agents)
-        chunks_of = {lifetime: [answer.chunks for answer in answers] for lifetime, answers in exported.items()}
-        for index, family in enumerate(table):
-            yield headers[family.name], map(itemgetter(index), chunks_of[family.lifetime])
-        if source is SELF:
-            yield from _unknown_sections([answer.unknown for answer in exported[Lifetime.MAX_AGE]], format)
+    yield from _table_sections(POLLS, [chunks for lines in rendered for chunks in lines.polls.values()], headers)
+    yield headers[OMITTED.name], [answer.omitted for lines in rendered for answer in lines.answers.values()]
+    yield from _table_sections(TRANSITIONS, [lines.transitions for lines in rendered], headers)
+    for source in ANSWERS:
+        yield from _answer_sections(source, rendered, agents, format)
 
 
 def _render_at_scrape(family: Family[T], agents: Iterable[tuple[T, str]]) -> bytes:
-    """Render the sample lines of ``family`` for all agents, each given with its labels."""
-    # As render_family does for one agent, but the labels of verdicts repeat.
+    """Render the sample lines of ``family`` for all agents. Each agent comes with its formatted labels."""
+    # This is faster than render_family for each agent, because it caches the labels of verdicts, which repeat.
     lines = [
         f"{family.name}{{{labels}{_more_labels(family.labels, values)}}} {format_value(value)}\n"
         for agent, labels in agents
@@ -110,38 +123,72 @@ def _render_at_scrape(family: Family[T], agents: Iterable[tuple[T, str]]) -> byt
     return "".join(lines).encode()
 
 
-@cache  # Questions and reasons are closed lists.
+@cache  # Questions and reasons are closed lists, so the cache stays small.
 def _more_labels(names: tuple[str, ...], values: tuple[str, ...]) -> str:
-    return "".join(f",{format_label(*pair)}" for pair in zip(names, values, strict=True))
+    return "".join(f",{format_label(name, value)}" for name, value in zip(names, values, strict=True))
 
 
-def _exported(
+def _answer_sections(
+    source: Source[Any], rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape], format: Format
+) -> Iterator[_Section]:
+    """Yield the sections of the families that the answers of ``source`` fill."""
+    if not any(source in lines.answers for lines in rendered):
+        return
+    exported = _answers_by_lifetime(source, rendered, agents)
+    chunks_by_lifetime = {lifetime: [answer.chunks for answer in answers] for lifetime, answers in exported.items()}
+    for index, family in enumerate(ANSWERS[source]):
+        yield _HEADERS[format][family.name], map(itemgetter(index), chunks_by_lifetime[family.lifetime])
+    if source is SELF:
+        yield from _unknown_sections([answer.unknown for answer in exported[Lifetime.MAX_AGE]], format)
+
+
+def _answers_by_lifetime(
     source: Source[Any], rendered: Sequence[Rendered], agents: Sequence[AgentAtScrape]
 ) -> Mapping[Lifetime, Sequence[RenderedAnswer]]:
-    """Return the answers of ``source`` that are exported in the families of each lifetime."""
-    pairs = zip(agents, rendered, strict=True)
-    answered = [(agent, each.answers[source]) for agent, each in pairs if source in each.answers]
-    # Each lifetime ends before the one above it.
-    fresh = [pair for pair in answered if pair[0].is_fresh(source)]
-    current = [pair for pair in fresh if pair[0].is_current(source)]
-    newest = [pair for pair in current if not pair[0].has_void_claim_to_lead]
-    lifetimes = (Lifetime.CONFIGURED, Lifetime.MAX_AGE, Lifetime.MOMENT, Lifetime.TERM)
-    exported = zip(lifetimes, (answered, fresh, current, newest), strict=True)
-    return {lifetime: [answer for _, answer in each] for lifetime, each in exported}
+    """Return the answers of ``source`` that are still exported in the families of each lifetime."""
+    configured = []
+    fresh = []
+    current = []
+    current_in_term = []
+    for agent, lines in zip(agents, rendered, strict=True):
+        answer = lines.answers.get(source)
+        if answer is None:
+            continue
+        configured.append(answer)
+        if not agent.is_fresh(source):
+            continue
+        fresh.append(answer)
+        if not agent.is_current(source):
+            continue
+        current.append(answer)
+        if not agent.has_false_claim_to_lead:
+            current_in_term.append(answer)
+    return {
+        Lifetime.CONFIGURED: configured,
+        Lifetime.MAX_AGE: fresh,
+        Lifetime.MOMENT: current,
+        Lifetime.TERM: current_in_term,
+    }
 
 
 def _table_sections(
     table: Sequence[Family[Any]], rows: Sequence[Chunks], headers: Mapping[str, bytes]
 ) -> Iterator[_Section]:
+    """Yield a section for each family of ``table``. Each of the ``rows`` has one chunk for each family."""
     for index, family in enumerate(table):
         yield headers[family.name], map(itemgetter(index), rows)
 
 
 def _unknown_sections(agents: Sequence[Mapping[str, tuple[Header, bytes]]], format: Format) -> Iterator[_Section]:
-    headers = {name: header for stats in agents for name, (header, _) in stats.items()}
+    """Yield the sections of the unknown stats of all agents, up to ``UNKNOWN_LIMIT`` families."""
+    headers: dict[str, Header] = {}
+    chunks: dict[str, list[bytes]] = {}
+    for stats in agents:
+        for name, (header, chunk) in stats.items():
+            headers[name] = header
+            chunks.setdefault(name, []).append(chunk)
     for name in sorted(headers)[:UNKNOWN_LIMIT]:
-        chunks = [stats[name][1] for stats in agents if name in stats]
-        yield format_header(headers[name], format), chunks
+        yield format_header(headers[name], format), chunks[name]
     if len(headers) > UNKNOWN_LIMIT:
         omitted = render_family(OMITTED_FAMILIES, len(headers) - UNKNOWN_LIMIT, "")
         yield _HEADERS[format][OMITTED_FAMILIES.name], [omitted]

@@ -10,7 +10,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from nomad_exporter.nomad.models import Role, ServerKey
 
@@ -21,6 +21,17 @@ DEFAULT_CLUSTER = "default"
 
 AgentKey = tuple[str, str]
 """What identifies an agent: the labels ``nomad_cluster`` and ``agent``."""
+
+UNKNOWN_REGION = "unknown"
+"""The region of an agent that has reported none, if neither the configuration nor the rest of its cluster tells."""
+
+
+class RegionKey(NamedTuple):
+    """What identifies a region: the labels ``nomad_cluster`` and ``nomad_region``."""
+
+    cluster: str
+    name: str
+
 
 RECOVERY_ANSWERS = 20
 """How many answers in a row must have the same ID until an address no longer counts as shared by several agents."""

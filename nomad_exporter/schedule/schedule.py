@@ -79,6 +79,18 @@ class Schedule:
             self._timetable.replace(polls, self._clock().monotonic)
         self._advance_beat(self._clock())
 
+    def add(self, poll: ScheduledPoll) -> None:
+        """Add a poll that is due at once, unless there is a poll with its name."""
+        now = self._clock()
+        with self._lock:
+            self._timetable.add(poll, now.monotonic)
+        self._advance_beat(now)
+
+    def remove(self, name: str) -> None:
+        """Remove the poll ``name``, if there is one."""
+        with self._lock:
+            self._timetable.remove(name)
+
     def hasten(self, name: str, seconds: float, ends_backoff: bool = False) -> None:
         """Run the poll ``name`` in ``seconds`` unless it is due earlier. Afterwards it returns to its own phase.
 

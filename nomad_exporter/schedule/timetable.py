@@ -125,6 +125,17 @@ class Timetable:
         for obsolete in old_entries.values():
             obsolete.is_removed = True
 
+    def add(self, poll: ScheduledPoll, now: float) -> None:
+        """Add a poll that is due at once, unless there is a poll with its name."""
+        if poll.name not in self._entries:
+            self._add(TimetableEntry(poll, due=now))
+
+    def remove(self, name: str) -> None:
+        """Remove the poll ``name``, if there is one. A running poll first ends its run."""
+        entry = self._entries.pop(name, None)
+        if entry:
+            entry.is_removed = True
+
     def hasten(self, name: str, due: float, ends_backoff: bool = False) -> None:
         """Make the poll ``name`` due at ``due``, unless it is due earlier. A running poll first ends its run.
 

@@ -39,6 +39,7 @@ class Workers:
         self._is_stopped = False
         self._new_calls: deque[Call] = deque()
         self._resuming: deque[SimpleQueue[None]] = deque()  # Threads that have their response and need the slot again.
+        self._without_slot: set[int] = set()  # The IDs of the threads that are inside ``waiting``.
         self._idle: list[_Inbox] = []
         self._threads: set[threading.Thread] = set()
 
@@ -51,13 +52,22 @@ class Workers:
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
-        """Give the slot to other calls while the block waits for an agent."""
+        """Give the slot to other calls while the block waits for an agent, or computes for long.
+
+        Inside such a block, another block changes nothing.
+        """
+        thread_id = threading.get_ident()
+        if thread_id in self._without_slot:
+            yield
+            return
         with self._lock:
+            self._without_slot.add(thread_id)
             self._is_slot_free = True
             self._pass_slot()
         try:
             yield
         finally:
+            self._without_slot.discard(thread_id)
             self._take_slot()
 
     def stop(self) -> None:

@@ -13,9 +13,8 @@ from enum import StrEnum
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import NODES
-from nomad_exporter.nomad.sources.nodes import Nodes
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.live import may_listen_elsewhere
 from nomad_exporter.verdicts.quorum.leader import Leader
@@ -27,9 +26,6 @@ from nomad_exporter.verdicts.server_health import is_healthy, is_lost
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Verdict
-
-UNKNOWN_REGION = "unknown"
-"""The region of agents that never reported one, if none is configured, unless their cluster has one known region."""
 
 TOLERANT_VOTERS = 3
 """The number of voters with which a cluster can lose one of them."""
@@ -100,8 +96,11 @@ class ClusterState:
     """The names of the servers."""
     namesakes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The names in gossip that several servers claim, each with these servers."""
-    nodes: Nodes | None = None
-    """The newest answer of a server about the nodes of the region; None if there is none, or if it is too old."""
+
+    @property
+    def key(self) -> RegionKey:
+        """The labels of the cluster, under which the store of regions has its listings."""
+        return RegionKey(self.name, self.region)
 
     @property
     def full_name(self) -> str:
@@ -220,8 +219,6 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
     # The last answer of a lost server may describe a cluster that has since been rebuilt.
     present = [each for each in servers if not (each.snapshot.agent.is_discovered and is_lost(each.snapshot))]
     quorums = _distinct_quorums(present) or _distinct_quorums(servers)
-    newest = min((each.snapshot[NODES] for each in servers), key=lambda state: state.age(now), default=None)
-    nodes = newest.answer if newest and newest.age(now) <= thresholds.max_age else None
     return ClusterState(
         name=name,
         region=region,
@@ -233,7 +230,6 @@ def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, t
         quorums=quorums,
         agents=tuple(each.snapshot.agent.name for each in servers),
         namesakes=_find_namesakes(each.snapshot for each in servers),
-        nodes=nodes,
     )
 
 

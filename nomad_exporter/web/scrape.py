@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import gzip
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.page import render_discovery, render_page
+from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
+from nomad_exporter.metrics.render_region import RenderedListing
 from nomad_exporter.server.http import Request, Response
+from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
@@ -33,6 +35,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         parts = [
             render_page(entries, evaluations, clusters, now, max_age, page_format),
+            render_regions(_listings_of(site, clusters, now), page_format),
             render_discovery(site.discoveries, entries, page_format),
             site.self_metrics.recent_page(page_format, now),
         ]
@@ -43,6 +46,12 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         body = gzip.compress(body, compresslevel=1, mtime=0)
         headers["Content-Encoding"] = "gzip"
     return Response(200, body, page_format.value, headers)
+
+
+def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:
+    """Return what the servers of these clusters have recently said about their regions."""
+    regions = {cluster.key for cluster in clusters}
+    return [entry.rendered for entry in site.regions.fresh_entries(now) if entry.listing.region in regions]
 
 
 def scrape_key(request: Request) -> Hashable:

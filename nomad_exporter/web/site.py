@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Future
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
@@ -12,7 +12,9 @@ from nomad_exporter.changes.events import DatedEvent
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.render import Rendered
+from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 Entries = tuple[Entry[Rendered], ...]
@@ -31,6 +33,7 @@ class Site:
     self_metrics: SelfMetrics
     thresholds: Thresholds
     _: KW_ONLY
+    regions: RegionStore[RenderedListing] = field(default_factory=lambda: RegionStore(render_listing))
     reload: Callable[[], Future[None]] | None = None
     """Requests a reload, whose future may raise ReloadError. None if reloading over HTTP is disabled."""
     recent_events: Callable[[], Sequence[DatedEvent]] = tuple

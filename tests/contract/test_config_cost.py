@@ -149,7 +149,7 @@ def test_file_is_parsed_once_for_a_start_that_fails(write: WriteFleet, monkeypat
     def run(*_: object) -> int:
         raise ConfigError("listen", ":1: Permission denied")
 
-    monkeypatch.setattr("nomad_exporter.app.exporter.run", run)
+    monkeypatch.setattr("nomad_exporter.app.process.run", run)
     parsed = count_calls(monkeypatch, yaml, "compose")
     path = write(2, end="web: {listen_address: [':1']}\n")
 

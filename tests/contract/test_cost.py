@@ -14,10 +14,12 @@ from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Reply
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply
+from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
 from tests.support.pages import NOW, get, handle, site_of
+from tests.support.regions import ANY_SERVER, region_store
 from tests.support.work import work
 
 LARGE, SMALL = RAFT_SERVERS_LIMIT, RAFT_SERVERS_LIMIT // 4
@@ -70,15 +72,20 @@ ATTEMPTS: Mapping[str, Callable[[int], Bodies]] = {
 def poll_and_serve(bodies: Bodies) -> None:
     """Decode the answers of three agents twice, and evaluate and render every page."""
     store: Store[Any] = Store(FLEET, render_agent)
+    regions = region_store()
     known = FleetState()
     for _ in range(2):
         for agent in FLEET:
             for source in SOURCES:
                 body = bodies.get(source.path, DEFAULTS[source.path])
                 store.record(agent, Reading(source, source.read(Reply(200, body)), NOW, 0.0))
+        nodes = NODES.read(Reply(200, bodies.get(NODES.path, DEFAULTS[NODES.path])))
+        for region in store.regions():
+            regions.record(region, NODES, nodes, NOW, ANY_SERVER)
         fleet = [entry.snapshot for entry in store.entries()]
         known = next_state(known, fleet, store.polled_clusters, NOW, WITH_AUTOPILOT)
-    site = site_of(store, WITH_AUTOPILOT)
+    assert regions.fresh_entries(NOW)
+    site = site_of(store, WITH_AUTOPILOT, regions)
     for path in ("/metrics", "/health/quorum", "/health/quorum?agent=a0", "/"):
         assert handle(site, get(path), NOW).status_code in (200, 503)
 

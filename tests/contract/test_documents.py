@@ -20,7 +20,7 @@ from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Lifetime
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import CATALOGUE, render_agent
+from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
@@ -35,6 +35,7 @@ from tests.support.answers import FakeWire
 from tests.support.pages import page_of
 from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
+from tools.catalogue import FAMILIES
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
 
 ROOT = DOCS.parent
@@ -170,7 +171,7 @@ def options() -> set[str]:
 @each_document
 def test_metrics_exist(document: str) -> None:
     own = re.findall(r"^# TYPE (\S+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE)
-    known = {family.name for table in CATALOGUE for family in table} | set(own)
+    known = {family.name for family in FAMILIES} | set(own)
     named = set(re.findall(r"\bnomad_(?:agent|cluster|exporter)_[a-z0-9_]+", TEXTS[document]))
     prefixes = {name for name in named if name.endswith("_")}
 
@@ -181,9 +182,7 @@ def test_metrics_exist(document: str) -> None:
 def test_claims_of_the_moment_are_documented() -> None:
     [row] = [line for line in TEXTS["docs/metrics.md"].splitlines() if line.startswith("| claims of the moment")]
     prefixes = tuple(name.removesuffix("…") for name in re.findall(r"`(nomad_[a-z_]+…?)`", row))
-    claims = {
-        family.name for table in CATALOGUE for family in table if family.lifetime in (Lifetime.MOMENT, Lifetime.TERM)
-    }
+    claims = {family.name for family in FAMILIES if family.lifetime in (Lifetime.MOMENT, Lifetime.TERM)}
 
     assert {name for name in claims if not name.startswith(prefixes)} == set()
     assert {prefix for prefix in prefixes if not any(name.startswith(prefix) for name in claims)} == set()
@@ -272,7 +271,7 @@ def test_example_fleet_is_valid(monkeypatch: pytest.MonkeyPatch) -> None:
         configs.append(config)
         return 0
 
-    monkeypatch.setattr("nomad_exporter.app.exporter.run", run)
+    monkeypatch.setattr("nomad_exporter.app.process.run", run)
     entry.command().main(["--config.file", str(ROOT / "examples/fleet.yml")], standalone_mode=False)
 
     assert [agent.name for agent in configs[0].agents] == ["server-1", "server-2", "client-1", "lab"]

@@ -10,10 +10,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from nomad_exporter.nomad.sources import SELF, SOURCES, Reply, Source
+from nomad_exporter.nomad.sources import SELF, Reply, Source
 from tests.support.framing import odd_response, response_outcome
 from tests.support.fuzzing import KEYS, STATUSES, TEXTS, VALUES, bodies, mutated, outcome
 from tests.support.profiles import scaled
+from tools.catalogue import ALL_SOURCES
 
 LEAVES = st.sampled_from(TEXTS) | st.sampled_from(VALUES) | st.text() | st.integers() | st.floats()
 TREES = st.recursive(
@@ -34,7 +35,7 @@ def replies(source: Source[Any]) -> st.SearchStrategy[Reply]:
     return st.builds(Reply, st.just(200) | st.sampled_from(STATUSES), body)
 
 
-@pytest.mark.parametrize("source", SOURCES, ids=str)
+@pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 @settings(
     max_examples=scaled(50), deadline=None, derandomize=True, database=None, suppress_health_check=list(HealthCheck)
 )

@@ -118,7 +118,7 @@ class Monitor:
         """Return the counters of an agent above zero, without their prefix and the labels of the agent."""
         entry = self.store.get(name)
         assert entry
-        page = b"".join(entry.rendered.history).decode()
+        page = b"".join(entry.rendered.transitions).decode()
         lines = (
             re.sub(rf'^nomad_agent_|agent="{name}",nomad_cluster="default",?', "", page, flags=re.MULTILINE)
             .replace("{}", "")

@@ -11,8 +11,8 @@ from itertools import chain
 import pytest
 import yaml
 
+from nomad_exporter.metrics.catalogue import NAMES
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import NAMES
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.profiles import share

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.metrics.catalogue import NAMES
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import NAMES
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.web.routes import ROUTES
 from tools.rules import load_alerts

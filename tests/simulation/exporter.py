@@ -7,7 +7,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, cast
 
-from nomad_exporter.app.exporter import Exporter, Runtime
+from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.server.http import HTTPError, Response
 from nomad_exporter.web.routes import ROUTES
 from nomad_sim.model.agents import Agent

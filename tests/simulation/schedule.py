@@ -84,6 +84,13 @@ class SimulatedSchedule:
         self._timetable.replace(renamed, self._loop.now)
         self._plan_beat()
 
+    def add(self, poll: ScheduledPoll) -> None:
+        self._timetable.add(replace(poll, name=self._alias(poll.name)), self._loop.now)
+        self._plan_beat()
+
+    def remove(self, name: str) -> None:
+        self._timetable.remove(self._alias(name))
+
     def hasten(self, name: str, seconds: float, *more: Any, **options: Any) -> None:
         self._timetable.hasten(self._alias(name), self._loop.now + seconds, *more, **options)
         self._plan_beat()

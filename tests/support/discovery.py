@@ -9,23 +9,25 @@ from types import SimpleNamespace
 
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
+from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.node_names import node_names
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.metrics.render import render_agent
-from nomad_exporter.nomad.agent import Address, Agent
+from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.nodes.source import NODES
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
+from tests.support.regions import CONFIG, read_regions, region_reader
 
 INTERVAL = 30.0
 
@@ -43,6 +45,7 @@ class Watcher:
         self.cluster, self.listed, self.requests = cluster or calm_cluster(clients=2), listed, []
         self.discovery = self.shown = with_seeds(None, seeds or (seed(),))
         self.store, self.tamper = Store(listed, render_agent), lambda path, reply: reply
+        self.reader = region_reader(self.store, lambda agent: self.wire(agent), self.now)
 
     def now(self):
         return Instant(self.cluster.world.now, self.cluster.world.now)
@@ -78,12 +81,14 @@ class Watcher:
             deadline=self.now() + INTERVAL,
             listed=self.listed,
             polled=polled,
+            find_nodes=lambda name: self.reader.regions.get(RegionKey(self.discovery.cluster, name), NODES),
             max_age=INTERVAL,
         )
         self.discovery = refresh(self.discovery, context)
         self.shown = without_duplicates(self.discovery, self.listed, polled)
         self.store.replace(whole_fleet(self.listed, [self.shown]))
-        self.store.name_nodes(node_names([self.shown]))
+        self.reader.regions.keep(self.store.regions())
+        self.reader.regions.configure(subjects(CONFIG, [self.shown]))
 
     def poll(self):
         poller = Poller(
@@ -97,6 +102,7 @@ class Watcher:
         )
         for entry in self.store.entries():
             poll_wanted(poller, entry.snapshot.agent)
+        read_regions(self.reader)
 
     def join(self, name, host, **setup):
         """Start a client; one of the same name is gone with its machine."""
@@ -113,4 +119,8 @@ class Watcher:
         return " ".join(self.agents)
 
     def get(self, target, **headers):
-        return handle(replace(site_of(self.store), discoveries=[self.shown]), get(target, **headers), self.now())
+        return handle(
+            replace(site_of(self.store, regions=self.reader.regions), discoveries=[self.shown]),
+            get(target, **headers),
+            self.now(),
+        )

@@ -181,7 +181,7 @@ def shared(snapshot: Snapshot) -> Snapshot:
 def without(snapshot: Snapshot, *sources: Source[Any]) -> Snapshot:
     """Return the snapshot as if ``sources`` had never been polled."""
     states = {source: state for source, state in snapshot.states.items() if source not in sources}
-    return structs.replace(snapshot, states=states, news=None)
+    return structs.replace(snapshot, states=states, last_significant_reading=None)
 
 
 def with_autopilot(fleet: Fleet, outcome: Autopilot | Failure, leader: str = "s1") -> dict[str, Snapshot]:

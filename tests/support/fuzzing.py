@@ -21,15 +21,18 @@ from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Reply, Source
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.nodes.source import FIRST_PAGE, NODES
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body
 from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, get, handle, page_of, poll_wanted
 from tests.support.recordings import read_nodes, situations
+from tests.support.regions import read_regions, region_reader
+from tools.catalogue import ALL_SOURCES
 
 # Mutations of recorded bodies, of their bytes and of their JSON structure, reproducible by seed.
 
@@ -177,7 +180,7 @@ _MUTATIONS: tuple[Mutation, ...] = (
 # The property.
 
 
-PATHS = {source: (source.path,) for source in SOURCES} | {
+PATHS = {source: (source.path,) for source in ALL_SOURCES} | {
     HEALTH: (HEALTH.path, STALE_PATH),
     NODES: (FIRST_PAGE,),
 }
@@ -185,7 +188,7 @@ PATHS = {source: (source.path,) for source in SOURCES} | {
 STATUSES = (200, 500, 204, 301, 400, 401, 403, 404, 429, 501)
 
 _DEFAULT = {
-    **{source.path: Reply(404, b"") for source in SOURCES},
+    **{source.path: Reply(404, b"") for source in ALL_SOURCES},
     SELF.path: Reply(
         200,
         self_body({"nomad": {"leader": "true", "leader_addr": "l"}, "raft": {"term": "7", "new": "1"}, "client": {}}),
@@ -237,10 +240,10 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     Raise AssertionError, or any other exception, if the property is violated. The agent is polled once, with healthy
     replies to its other sources, and is rendered beside a healthy agent on every page.
     """
-    store = _poll(AGENT, {**_DEFAULT, **dict.fromkeys(PATHS[source], reply)})
+    store, regions = _poll(AGENT, {**_DEFAULT, **dict.fromkeys(PATHS[source], reply)})
     entries = store.entries()
     _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form) + form.trailer)
-    site = Site(store, _SELF_METRICS, Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE))
+    site = Site(store, _SELF_METRICS, Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE), regions=regions)
     assert handle(site, get("/"), AT).status_code == 200
     assert handle(site, get("/health"), AT).status_code in (200, 500, 503)
     _check_unique(_parse(parse_text, handle(site, get("/metrics"), AT).body))
@@ -249,11 +252,12 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     return state.failure.reason if state.failure else None
 
 
-def _poll(agent: Agent, replies: Mapping[str, Reply]) -> Store[Rendered]:
+def _poll(agent: Agent, replies: Mapping[str, Reply]) -> tuple[Store[Rendered], RegionStore[Any]]:
     store = Store((agent,), render_agent)
+    find_wire = {agent: FakeWire(defaultdict(lambda: Reply(404, b""), replies))}.get
     poller = Poller(
         store=store,
-        find_wire={agent: FakeWire(defaultdict(lambda: Reply(404, b""), replies))}.get,
+        find_wire=find_wire,
         tokens=Tokens(lambda: AT),
         clock=lambda: AT,
         seconds=TIMEOUT,
@@ -261,12 +265,15 @@ def _poll(agent: Agent, replies: Mapping[str, Reply]) -> Store[Rendered]:
         on_changes=lambda *_: None,
     )
     poll_wanted(poller, agent)
-    return store
+    reader = region_reader(store, find_wire, lambda: AT)
+    read_regions(reader)
+    return store, reader.regions
 
 
 @cache
 def _other_entries() -> tuple[Entry[Rendered], ...]:
-    return _poll(Agent("beside", ADDRESS), _DEFAULT).entries()
+    store, _ = _poll(Agent("beside", ADDRESS), _DEFAULT)
+    return store.entries()
 
 
 @cache

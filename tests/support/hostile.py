@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.nomad.agent import Address, Scheme
 from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT, MEMBERS_LIMIT
 from tests.support.agents import Script, free_port, scripted
 from tests.support.recordings import situation
+from tools.catalogue import FAMILIES
 
 USABLE = "none"
 """The expected reason of agents whose answers can be decoded nevertheless."""
@@ -274,8 +274,7 @@ NAMES = ("agent_up", "leader", "exporter_polls_total", "agent_info", "up", "agen
 FAMILY_KEYS = sorted(
     {
         family.name.removeprefix(prefix).removesuffix("_total") + suffix
-        for table in CATALOGUE
-        for family in table
+        for family in FAMILIES
         for prefix in ("nomad_agent_", "nomad_agent_raft_")
         for suffix in ("", "_total")
         if family.type == "counter"

@@ -18,8 +18,9 @@ from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, NODES, SOURCES, Reply, Source, enabled_sources
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.server.http import Request, Respond, Response
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.thresholds import Thresholds
@@ -27,6 +28,7 @@ from nomad_exporter.web.responder import responder
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent
 from tests.support.recordings import Situation, situation
+from tests.support.regions import region_store
 
 NOW = Instant(wall=1_795_500_000.0, monotonic=5_000.0)
 """The instant at which every reading of these helpers begins and ends."""
@@ -55,9 +57,11 @@ def fleet(*names: str) -> Store[Rendered]:
     return Store(map(agent, names), render_agent)
 
 
-def site_of(store: Store[Rendered], thresholds: Thresholds | None = None) -> Site:
-    """Return a site of ``store``, by default with the default thresholds."""
-    return Site(store, SelfMetrics(), thresholds or Thresholds())
+def site_of(
+    store: Store[Rendered], thresholds: Thresholds | None = None, regions: RegionStore[Any] | None = None
+) -> Site:
+    """Return a site of ``store``, by default with the default thresholds and without anything known about regions."""
+    return Site(store, SelfMetrics(), thresholds or Thresholds(), regions=regions or region_store())
 
 
 def recorded(source: Source[Any], name: str, seconds: float = 4.0) -> Reading[Any]:
@@ -128,7 +132,7 @@ class RecordedWire:
 def replay(agents: Mapping[str, Situation], credentials: Credentials = NO_CREDENTIALS) -> tuple[Entry[Rendered], ...]:
     """Return the entries of recorded agents, given by name, after one poll of every source.
 
-    Autopilot is polled if the recording has an answer of autopilot. Nodes are not polled.
+    Autopilot is polled if the recording has an answer of autopilot.
     """
     fleet = [Agent(name, ADDRESS, credentials) for name in agents]
     store = Store(fleet, render_agent)
@@ -141,7 +145,7 @@ def replay(agents: Mapping[str, Situation], credentials: Credentials = NO_CREDEN
             tokens=Tokens(lambda: AT),
             clock=lambda: AT,
             seconds=TIMEOUT,
-            sources=[source for source in enabled_sources(autopilot=has_autopilot) if source is not NODES],
+            sources=enabled_sources(autopilot=has_autopilot),
             on_changes=lambda *_: None,
         )
         poll_wanted(poller, each)

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, cast
 
-from nomad_exporter.app.exporter import Exporter, Runtime
+from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.base import durations
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.nomad.agent import Agent

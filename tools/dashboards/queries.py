@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from tools.catalogue import FAMILIES
 
 CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
@@ -52,7 +52,7 @@ _OF_TARGETS = frozenset(
 )
 """The metrics about an exporter itself: its own, and those that Prometheus adds."""
 
-_NAMES = frozenset({family.name for table in CATALOGUE for family in table})
+_NAMES = frozenset({family.name for family in FAMILIES})
 """The metrics about agents, nodes and clusters."""
 
 

@@ -12,11 +12,11 @@ from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, 
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
+from tools.catalogue import FAMILIES
 from tools.docs.limits import LIMITS
 from tools.docs.markdown import Row, code_list, format_sections, format_table, mark_code, split_sentences
 
@@ -69,7 +69,7 @@ _GROUPS = {
 def metrics() -> str:
     """Return one table for each group of metric families, and one for the exporter's own."""
     groups: dict[str, list[Row]] = {heading: [] for heading in _GROUPS.values()}
-    for family in (family for table in CATALOGUE for family in table):
+    for family in FAMILIES:
         origin = _origin(family)
         groups.setdefault(_GROUPS.get(origin, origin.capitalize()), []).append(_metric(family))
     head = ("Metric", "Type", "Labels", "Meaning", "Origin")

@@ -12,13 +12,16 @@ from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import discoverer, inventory
 from nomad_exporter.metrics import page, render
+from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
-from nomad_exporter.nomad.sources import SOURCES, Source, agent_self, autopilot, format_size, health, members, nodes
+from nomad_exporter.nomad.sources import Source, agent_self, autopilot, format_size, health, members
+from nomad_exporter.regions.nodes import source as nodes
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
 from nomad_exporter.web import management, responder
+from tools.catalogue import ALL_SOURCES
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +54,7 @@ LIMITS = (
         "the file is refused; divide the agents among several exporters",
     ),
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
-    *(_body_limit(source) for source in SOURCES),
+    *(_body_limit(source) for source in ALL_SOURCES),
     Limit(
         "headers and framing of a response beyond the size of its body",
         format_size(exchange.OVERHEAD_BYTES),
@@ -69,7 +72,7 @@ LIMITS = (
     Limit("gossip members of one agent", str(members.MEMBERS_LIMIT), f"{_OMITTED}; alive members come first"),
     Limit("regions of these members", str(members.REGIONS_LIMIT), f"`nomad_agent_members` has no others; {_OMITTED}"),
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
-    Limit("distinct nodes of a region in an hour", f"{render.NODES_PER_HOUR:,}", _OMITTED),
+    Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
     Limit(
         "lost nodes of a region that discovery polls", f"{inventory.MAX_DOWN:,}", "those that were lost first are not"
     ),

@@ -18,15 +18,11 @@ from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
-from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES, DISCOVERY, OMITTED_TARGETS
-from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
+from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
 from nomad_exporter.metrics.families.transitions import CHANGES
-from nomad_exporter.metrics.families.verdicts import CLUSTERS
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
-from nomad_exporter.nomad.sources import SOURCES
-from nomad_exporter.nomad.sources.nodes import NODE_STATUSES
+from nomad_exporter.regions.nodes.model import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
@@ -36,6 +32,7 @@ from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
+from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 from tools.dashboards.generate import BOARDS
 from tools.docs.exporter import own_metrics
 from tools.docs.generate import documented_values
@@ -104,11 +101,8 @@ def events() -> Iterator[str]:
 
 def metrics() -> Iterator[str]:
     """Yield each metric with its labels and its type, except those of the process and of Python."""
-    for family in chain(*CATALOGUE):
-        about_agent = (
-            () if family in (*CLUSTERS, *DISCOVERY, OMITTED_FAMILIES, OMITTED_TARGETS) else ("agent", "nomad_cluster")
-        )
-        yield _metric(family.name, (*about_agent, *family.labels), family.type)
+    for family in FAMILIES:
+        yield _metric(family.name, all_labels(family), family.type)
     yield from (_metric(name, labels, kind) for name, kind, labels, _ in own_metrics())
 
 
@@ -149,7 +143,7 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_exporter_discovery_agents{state="*"}': DISCOVERED_STATES,
     'nomad_exporter_discovery_refused_agents{reason="*"}': Refusal,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
-    'nomad_exporter_polls_total{source="*"}': [source.name for source in SOURCES],
+    'nomad_exporter_polls_total{source="*"}': [source.name for source in ALL_SOURCES],
     'nomad_node_status{status="*"}': NODE_STATUSES,
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),

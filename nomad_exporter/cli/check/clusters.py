@@ -18,10 +18,10 @@ from nomad_exporter.cli.check.failures import (
     with_failed_servers,
     with_remedy_for_failures,
 )
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS
-from nomad_exporter.verdicts.cluster import UNKNOWN_REGION, ClusterState, ClusterStatus, cluster_states, cluster_verdict
+from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.quorum.server import NO_CONFIGURATION
 from nomad_exporter.verdicts.reasons import Question, VerdictReason

@@ -1,4 +1,4 @@
-"""The metric families as tables of values, one file for each source and for each other subject."""
+"""The metric families as tables of values, with one file for each source and for each other topic."""
 
 from __future__ import annotations
 
@@ -7,13 +7,12 @@ from typing import Any
 
 from nomad_exporter.metrics.families import agent_self, autopilot, health, members
 from nomad_exporter.metrics.family import Family
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, Source
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 
 ANSWERS: Mapping[Source[Any], tuple[Family[Any], ...]] = {
     SELF: agent_self.FAMILIES,
     MEMBERS: members.FAMILIES,
-    NODES: (),  # An answer is about other agents than the one that sent it: see ``nodes.py``.
     AUTOPILOT: autopilot.FAMILIES,
     HEALTH: health.FAMILIES,
 }
-"""The families filled by the answers of each source, in the order of the exposition."""
+"""The families filled by the answers of each source about an agent, in the order of the exposition."""

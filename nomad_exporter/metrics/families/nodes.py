@@ -6,37 +6,55 @@ Their label ``agent`` is the name of the node's discovered agent, or else the na
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 
-from nomad_exporter.metrics.family import Family, Samples, info, one, states
-from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Node
+from nomad_exporter.metrics.family import Family, Samples, info, one, states, with_leading_labels
+from nomad_exporter.metrics.formats import name_labels
+from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
+from nomad_exporter.regions.nodes.model import NODE_STATUSES, Node, Nodes
+from nomad_exporter.regions.nodes.source import NODES_LIMIT
+
+NODES_PER_HOUR = 2 * NODES_LIMIT
+"""How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeInRegion:
-    """A node, and the name of its region."""
+def _count_nodes(nodes: InRegion[Nodes]) -> Samples:
+    samples = [((status, str(eligible).lower()), number) for (status, eligible), number in nodes.value.counts.items()]
+    return with_leading_labels(nodes.region, samples)
 
-    region: str
-    node: Node
+
+_COUNTS: Family[InRegion[Nodes]] = Family(
+    "nomad_cluster_nodes",
+    "Nodes that the servers know, by status and eligibility, without those that were replaced.",
+    "cluster",
+    _count_nodes,
+    ("nomad_cluster", "nomad_region", "status", "eligible"),
+)
 
 
 def _of_node(
     name: str, help: str, field: str, value: Callable[[Node], Samples], labels: tuple[str, ...] = ()
-) -> Family[NodeInRegion]:
-    """Return a family whose samples have the label of the region before those in ``labels``."""
+) -> Family[InRegion[Node]]:
+    """Return a family whose samples have the label of the region before the ``labels``."""
 
-    def samples(subject: NodeInRegion) -> Samples:
-        return [((subject.region, *values), number) for values, number in value(subject.node)]
+    def samples(node: InRegion[Node]) -> Samples:
+        return with_leading_labels((node.region.name,), value(node.value))
 
     return Family(f"nomad_node_{name}", help, f"nodes: {field}", samples, ("nomad_region", *labels))
 
 
-def info_labels(node: Node) -> tuple[str, ...]:
-    """Return the values of the labels of ``nomad_node_info`` after that of the region."""
+def _flag(value: bool | None) -> Samples:
+    """Return 1 for True, 0 for False, and no sample if the servers did not report the value."""
+    if value is None:
+        return ()
+    return one(int(value))
+
+
+def _info_labels(node: Node) -> tuple[str, ...]:
+    """Return the values of the labels of ``nomad_node_info`` that follow the region."""
     return node.id, node.address, node.datacenter, node.pool, node.node_class, node.version
 
 
-NODES: tuple[Family[NodeInRegion], ...] = (
+_OF_EACH_NODE: tuple[Family[InRegion[Node]], ...] = (
     _of_node(
         "status",
         "Status of the node: 1 for the current status, 0 for the others.",
@@ -48,19 +66,19 @@ NODES: tuple[Family[NodeInRegion], ...] = (
         "eligible",
         "Whether Nomad may place allocations on the node.",
         "SchedulingEligibility",
-        lambda node: one(None if node.eligible is None else int(node.eligible)),
+        lambda node: _flag(node.eligible),
     ),
     _of_node(
         "draining",
         "Whether the node is being drained; 0 again when the drain is complete.",
         "Drain",
-        lambda node: one(None if node.draining is None else int(node.draining)),
+        lambda node: _flag(node.draining),
     ),
     _of_node(
         "info",
         "Metadata of the node; address is the host of its HTTP API.",
         "ID, Address, Datacenter, NodePool, NodeClass, Version",
-        lambda node: info(*info_labels(node)),
+        lambda node: info(*_info_labels(node)),
         ("node_id", "address", "datacenter", "node_pool", "node_class", "version"),
     ),
     _of_node(
@@ -70,4 +88,13 @@ NODES: tuple[Family[NodeInRegion], ...] = (
         lambda node: info(node.own_name),
         ("member",),
     ),
+)
+
+NODE_METRICS: SubjectMetrics[Nodes, Node] = SubjectMetrics(
+    region_families=(_COUNTS,),
+    item_families=_OF_EACH_NODE,
+    items=lambda nodes: nodes.current,
+    item_labels=lambda region, node: name_labels(node.name, region.cluster),
+    item_identity=lambda node: (node.name, node.own_name, *_info_labels(node)),
+    items_per_hour=NODES_PER_HOUR,
 )

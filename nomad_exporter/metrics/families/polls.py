@@ -1,4 +1,4 @@
-"""Families about the monitored agent and the polls of its sources; present even while the agent is down."""
+"""Families about the monitored agent and the polls of its sources. They are present even while the agent is down."""
 
 from __future__ import annotations
 
@@ -15,23 +15,37 @@ _SOURCE = ("source",)
 
 
 def _each_source(value: Callable[[SourceState[Any]], Number]) -> Callable[[SourceState[Any]], Samples]:
-    return lambda state: [((state.source.name,), value(state))]
+    def samples(state: SourceState[Any]) -> Samples:
+        return [((state.source.name,), value(state))]
+
+    return samples
 
 
 def _last_reading(value: Callable[[Reading[Any]], Number]) -> Callable[[SourceState[Any]], Samples]:
-    return lambda state: [((state.source.name,), value(state.last))] if state.last else ()
+    def samples(state: SourceState[Any]) -> Samples:
+        if state.last is None:
+            return ()
+        return [((state.source.name,), value(state.last))]
+
+    return samples
 
 
 def _failing(state: SourceState[Any]) -> Samples:
-    return [((state.source.name, state.failure.reason), 1)] if state.failure else ()
+    if state.failure is None:
+        return ()
+    return [((state.source.name, state.failure.reason), 1)]
 
 
 def _last_success(state: SourceState[Any]) -> Samples:
-    return [((state.source.name,), state.answered.wall)] if state.answered else ()
+    if state.answered is None:
+        return ()
+    return [((state.source.name,), state.answered.wall)]
 
 
 def _invalid_fields(state: SourceState[Any]) -> Samples:
-    return [((state.source.name,), len(state.answer.invalid_fields))] if state.answer else ()
+    if state.answer is None:
+        return ()
+    return [((state.source.name,), len(state.answer.invalid_fields))]
 
 
 AGENT_INFO: Family[Agent] = Family(
@@ -41,12 +55,12 @@ AGENT_INFO: Family[Agent] = Family(
     lambda agent: [((str(agent.address),), 1)],
     ("address",),
 )
-"""The only family with labels beyond those of its row: the labels that the configuration sets for the agent."""
+"""This family alone also has the labels that the configuration sets for the agent."""
 
 
 @dataclass(frozen=True, slots=True)
 class Omitted:
-    """The number of values of an answer that are left out because of a limit, by what they are."""
+    """The number of values of an answer that are left out because of a limit, by their kind."""
 
     source: str
     numbers: Mapping[str, int]

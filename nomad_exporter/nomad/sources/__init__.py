@@ -10,7 +10,6 @@ from nomad_exporter.nomad.sources.agent_self import SELF
 from nomad_exporter.nomad.sources.autopilot import AUTOPILOT
 from nomad_exporter.nomad.sources.health import HEALTH
 from nomad_exporter.nomad.sources.members import MEMBERS
-from nomad_exporter.nomad.sources.nodes import NODES
 from nomad_exporter.nomad.sources.source import A, Answer, Source
 
 __all__ = [
@@ -19,7 +18,6 @@ __all__ = [
     "KIB",
     "MEMBERS",
     "MIB",
-    "NODES",
     "SELF",
     "SOURCES",
     "A",
@@ -30,8 +28,8 @@ __all__ = [
     "format_size",
 ]
 
-SOURCES: tuple[Source[Any], ...] = (HEALTH, SELF, MEMBERS, NODES, AUTOPILOT)
-"""All sources, in the order in which they are polled and listed."""
+SOURCES: tuple[Source[Any], ...] = (HEALTH, SELF, MEMBERS, AUTOPILOT)
+"""All sources about a single agent, in the order in which they are polled and listed."""
 
 
 def enabled_sources(*, autopilot: bool) -> tuple[Source[Any], ...]:

@@ -65,8 +65,6 @@ class Source(Generic[A]):
     """The role of the agents that are polled, or None to poll all agents."""
     needs_leader: bool = False
     """Whether an agent is polled only while it reaches its leader."""
-    once_per_region: bool = False
-    """Whether only one agent of each region is polled."""
     optional: bool = False
     """Whether a setting must enable the source."""
     requests: Callable[[Get[A], Clock, float, A | None], A | Failure] | None = None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Hashable, Iterable, Mapping
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
@@ -12,8 +13,9 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question
@@ -177,11 +179,12 @@ def build_overview(
     has_all_rows: bool = False,
     has_cluster_rows: bool = True,
     discoveries: Collection[Discovery] = (),
+    nodes: Mapping[RegionKey, Nodes] = MappingProxyType({}),
 ) -> Overview:
     """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.
 
     ``fleet_state`` provides the timelines. ``has_all_rows`` lifts the limit of ``MAX_ROWS`` agents in a group.
-    Without ``has_cluster_rows``, the page has no table of clusters.
+    Without ``has_cluster_rows``, the page has no table of clusters. ``nodes`` has the recent lists of nodes.
     """
     counts = dict.fromkeys(AgentState, 0)
     selected = []
@@ -204,7 +207,7 @@ def build_overview(
     cluster_rows = []
     for cluster in clusters:
         if has_cluster_rows and selection.has_cluster(cluster.name):
-            cluster_rows.append(cluster_row(cluster, cluster_strip(cluster, fleet_state, now)))
+            cluster_rows.append(cluster_row(cluster, nodes.get(cluster.key), cluster_strip(cluster, fleet_state, now)))
     cluster_rows.sort(key=lambda row: _rank(row.tone))
 
     return Overview(

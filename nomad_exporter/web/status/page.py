@@ -10,6 +10,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
@@ -53,6 +54,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         has_all_rows="all" in request.query_params,
         has_cluster_rows=not named_agents,
         discoveries=discoveries,
+        nodes=site.regions.fresh_answers(NODES, now),
     )
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)

@@ -13,7 +13,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.nomad.sources.nodes import NODE_STATUSES, Nodes
+from nomad_exporter.regions.nodes.model import NODE_STATUSES, Nodes
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -108,8 +108,8 @@ class ClusterRow:
         return self.tone
 
 
-def cluster_row(cluster: ClusterState, strip: Strip) -> ClusterRow:
-    """Return the row of a cluster."""
+def cluster_row(cluster: ClusterState, nodes: Nodes | None, strip: Strip) -> ClusterRow:
+    """Return the row of a cluster. ``nodes`` is None if no server has recently listed the nodes."""
     name = cluster_name(cluster.name, cluster.region)
     status = cluster.status
     verdict = cluster_verdict(cluster)
@@ -128,8 +128,8 @@ def cluster_row(cluster: ClusterState, strip: Strip) -> ClusterRow:
         voters=_voters(cluster),
         servers=_count_ready(cluster.servers),
         clients=_count_ready(cluster.clients),
-        nodes=_nodes(cluster.nodes) if cluster.nodes else "",
-        has_lost_nodes=bool(cluster.nodes and cluster.nodes.lost),
+        nodes=_nodes(nodes) if nodes else "",
+        has_lost_nodes=bool(nodes and nodes.lost),
         advice=advice,
     )
 

@@ -19,7 +19,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.nomad.sources.nodes import FIRST_PAGE
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
@@ -68,7 +67,7 @@ Replies = dict[str, Reply | Failure]
 
 def replies_of(name: str) -> Replies:
     """Return the replies of a recorded agent, which refuses all other requests."""
-    others: Replies = {**{source.path: REFUSED for source in SOURCES}, FIRST_PAGE: Reply(200, b"[]")}
+    others: Replies = {source.path: REFUSED for source in SOURCES}
     return others | {path: recorded(name, path) for path in (SELF.path, MEMBERS.path, HEALTH.path, STALE_PATH)}
 
 
@@ -179,7 +178,7 @@ def test_server_that_reaches_leader_is_polled_for_autopilot(replies: Replies) ->
     harness = Harness(replies, autopilot=True)
     poll_wanted(harness.poller, AGENT)
 
-    assert harness.wire.paths[2:] == [SELF.path, MEMBERS.path, FIRST_PAGE, AUTOPILOT.path]
+    assert harness.wire.paths[2:] == [SELF.path, MEMBERS.path, AUTOPILOT.path]
     assert harness.snapshot[AUTOPILOT].answer
 
 

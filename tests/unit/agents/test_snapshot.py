@@ -15,9 +15,10 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import RESPONSIVE, UNRESPONSIVE, Failure, FailureReason
 from nomad_exporter.nomad.models import Autopilot, Health, Members, Role
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, NODES, SELF, SOURCES, Source
-from nomad_exporter.nomad.sources.nodes import Nodes
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.nomad.stats import Kind
+from nomad_exporter.regions.nodes.source import NODES
+from nomad_exporter.regions.reader import Receipt
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, health, self_answer
 
 LEADER = {"nomad.leader": 1}
@@ -26,8 +27,8 @@ ANSWERS: dict[Source[Any], Any] = {
     HEALTH: health({Role.SERVER: HEALTHY}),
     SELF: self_answer(Role.SERVER, version="2.0.5", numbers=LEADER),
     MEMBERS: Members(()),
-    NODES: Nodes(()),
     AUTOPILOT: Autopilot(healthy=True),
+    NODES: Receipt(invalid_fields=(), omitted={}),
 }
 
 
@@ -96,7 +97,7 @@ def test_snapshot_is_immutable() -> None:
 
 
 def test_states_are_in_the_order_of_sources() -> None:
-    assert [state.source for state in after(*map(reading, ANSWERS)).source_states] == [*SOURCES]
+    assert [state.source for state in after(*map(reading, ANSWERS)).source_states] == [*ANSWERS]
 
 
 def test_sources_of_few_agents_are_left_out_if_never_polled() -> None:

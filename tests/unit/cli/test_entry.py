@@ -45,7 +45,7 @@ def load(monkeypatch: pytest.MonkeyPatch) -> LoadArguments:
             configs.append(config)
             return 0
 
-        monkeypatch.setattr("nomad_exporter.app.exporter.run", run_exporter)
+        monkeypatch.setattr("nomad_exporter.app.process.run", run_exporter)
         assert command().main([*arguments], standalone_mode=False) == 0
         (config,) = configs
         return config
@@ -428,7 +428,7 @@ def test_reload_refuses_a_telemetry_path_that_would_fail_the_next_start(
         file.write_text("web: {telemetry_path: /health}")
         load_config()
 
-    monkeypatch.setattr("nomad_exporter.app.exporter.run", reload)
+    monkeypatch.setattr("nomad_exporter.app.process.run", reload)
 
     with pytest.raises(DocumentError, match=r"fleet\.yml:1: web\.telemetry_path: must not be the path of another page"):
         command().main([f"--config.file={file}"], standalone_mode=False)
@@ -446,7 +446,7 @@ def test_config_check_prints_summary_and_starts_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     started: list[Config] = []
-    monkeypatch.setattr("nomad_exporter.app.exporter.run", started.append)
+    monkeypatch.setattr("nomad_exporter.app.process.run", started.append)
 
     code = command().main(
         ["--config.check", "--nomad.address", "http://user:hidden-1@nomad:4646", "--nomad.agent-name", "n1"],
@@ -579,7 +579,7 @@ def test_unix_socket_in_use_is_refused_and_kept(tmp_path: Path) -> None:
 @pytest.mark.parametrize("number", ["SIGTERM", "SIGINT"])
 def test_signal_during_start_exits_cleanly(number: str, arguments: list[str]) -> None:
     script = (
-        "import os, signal; from nomad_exporter import cli; from nomad_exporter.app import exporter as app;"
+        "import os, signal; from nomad_exporter import cli; from nomad_exporter.app import process as app;"
         f"app.run = lambda *_: os.kill(os.getpid(), signal.{number}) or 1; cli.main()"
     )
 

@@ -27,7 +27,7 @@ def main(*arguments):
 @pytest.fixture
 def load(monkeypatch, tmp_path):
     """Return a function from flags, or from the text of a file, to the configuration."""
-    monkeypatch.setattr("nomad_exporter.app.exporter.run", lambda config, *_: config)
+    monkeypatch.setattr("nomad_exporter.app.process.run", lambda config, *_: config)
     monkeypatch.setattr("signal.signal", lambda *_: None)
 
     def load(*flags, file=""):
@@ -188,7 +188,7 @@ def test_check_says_that_a_client_is_down(watcher, capsys):
 
 
 def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, capsys, monkeypatch):
-    monkeypatch.setattr("nomad_exporter.nomad.sources.nodes.NODES_LIMIT", 1)
+    monkeypatch.setattr("nomad_exporter.regions.nodes.source.NODES_LIMIT", 1)
     watcher.requests.clear()
 
     assert main("check", *FLAGS, "--timeout=20s") == 3

@@ -4,19 +4,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from typing import Any
 
 import pytest
 
-from nomad_exporter.metrics.families.discovery import DISCOVERY
-from nomad_exporter.metrics.families.verdicts import CLUSTERS
-from nomad_exporter.metrics.family import Family, counts, info, one, states
+from nomad_exporter.metrics.family import counts, info, one, states
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.sources import SOURCES
+from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 
-FAMILIES: list[Family[Any]] = [family for table in CATALOGUE for family in table]
+SOURCE_NAMES = "|".join(source.name for source in ALL_SOURCES)
 
 OWN_PAGE = SelfMetrics().page(Format.TEXT).decode()
 
@@ -37,7 +33,7 @@ TARGET_LABELS = {"job", "instance", "namespace", "pod", "container", "service", 
 """Labels that Prometheus or its operator sets on a target; Prometheus would rename ours to ``exported_…``."""
 
 ORIGIN = re.compile(
-    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|discovery|({'|'.join(map(str, SOURCES))}): .+)\)"
+    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|discovery|({SOURCE_NAMES}): .+)\)"
 )
 
 
@@ -75,14 +71,9 @@ def test_no_label_is_a_target_label() -> None:
 
 
 def test_labels_of_a_family_are_unique() -> None:
-    labels = {
-        family.name: ("agent", "nomad_cluster", *family.labels)
-        for family in FAMILIES
-        if family not in CLUSTERS + DISCOVERY
-    }
-    of_clusters = {family.name: family.labels for family in CLUSTERS + DISCOVERY}
+    labels = {family.name: all_labels(family) for family in FAMILIES}
 
-    assert [name for name, names in {**labels, **of_clusters}.items() if len(set(names)) < len(names)] == []
+    assert [name for name, names in labels.items() if len(set(names)) < len(names)] == []
 
 
 @pytest.mark.parametrize(("name", "text"), HELP.items(), ids=HELP)

@@ -9,7 +9,8 @@ from msgspec import structs
 from nomad_exporter.agents.history import Transition
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
-from nomad_exporter.metrics.render import NAMES, SERIES_PER_HOUR, Rendered, agent_labels, render_agent
+from nomad_exporter.metrics.catalogue import NAMES
+from nomad_exporter.metrics.render import SERIES_PER_HOUR, Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.models import AgentSelf, Member, Members, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF
@@ -49,22 +50,27 @@ def unknown_lines(agent: Rendered) -> list[str]:
 def test_labels_of_an_agent_are_its_name_and_cluster() -> None:
     address = Address("http", "s1.example.org", 4646)
 
-    assert agent_labels(Agent("s1", address)) == 'agent="s1",nomad_cluster="default"'
-    assert agent_labels(Agent("s1", address, cluster="east")) == 'agent="s1",nomad_cluster="east"'
+    assert render_agent(Snapshot(Agent("s1", address)), None, None).labels == 'agent="s1",nomad_cluster="default"'
+    assert (
+        render_agent(Snapshot(Agent("s1", address, cluster="east")), None, None).labels
+        == 'agent="s1",nomad_cluster="east"'
+    )
 
 
 def test_configured_labels_are_on_agent_info_only() -> None:
     named = Agent("s1", Address("http", "s1.example.org", 4646), labels=(("rack", "r7"),))
     result = render_agent(Snapshot(named), None, None)
 
-    assert result.agent.startswith(b'nomad_exporter_agent_info{agent="s1",nomad_cluster="default",rack="r7",address=')
+    assert result.agent_info.startswith(
+        b'nomad_exporter_agent_info{agent="s1",nomad_cluster="default",rack="r7",address='
+    )
     assert not [line for chunks in result.polls.values() for line in chunks if b"rack" in line]
 
 
 def test_only_configuration_and_counts_before_any_reading() -> None:
     result = render_agent(Snapshot(agent("s1")), None, None)
 
-    assert b'nomad_exporter_agent_info{agent="s1"' in result.agent
+    assert b'nomad_exporter_agent_info{agent="s1"' in result.agent_info
     assert b'nomad_exporter_polls_total{agent="s1",nomad_cluster="default",source="self"} 0\n' in result.polls[SELF]
     assert result.answers == {}
 
@@ -79,7 +85,7 @@ def test_answer_is_rendered_and_poll_is_counted() -> None:
 def test_transitions_are_rendered_while_the_agent_is_down() -> None:
     result = rendered(members("a"), members("a", "b"), failed(MEMBERS))
 
-    assert b'nomad_agent_members_appeared_total{agent="s1",nomad_cluster="default"} 1\n' in result.history
+    assert b'nomad_agent_members_appeared_total{agent="s1",nomad_cluster="default"} 1\n' in result.transitions
 
 
 def test_unchanged_transitions_are_not_rendered_again() -> None:
@@ -90,8 +96,8 @@ def test_unchanged_transitions_are_not_rendered_again() -> None:
     for snapshot in (changed, same):
         results.append(render_agent(snapshot, MEMBERS, results[-1]))
 
-    assert results[0].history != results[1].history
-    assert results[1].history is results[2].history
+    assert results[0].transitions != results[1].transitions
+    assert results[1].transitions is results[2].transitions
 
 
 def test_equal_answer_is_rendered_once_an_hour() -> None:

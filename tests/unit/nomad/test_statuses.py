@@ -7,11 +7,12 @@ from typing import Any
 import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from tests.support.answers import recorded
 from tests.support.recordings import situations
+from tools.catalogue import ALL_SOURCES
 
-every_source = pytest.mark.parametrize("source", SOURCES, ids=str)
+every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 
 REJECTED = "token rejected, or without permission"
 

@@ -351,3 +351,23 @@ def test_end_of_a_removed_poll_frees_its_capacity() -> None:
 
     assert [scheduled.poll.name for scheduled in timetable.take(START + 60)] == ["s2"]
     assert timetable.next_due() == float("inf")
+
+
+def test_added_poll_is_due_at_once_and_only_once() -> None:
+    timetable = Timetable()
+    timetable.add(new_poll("nodes"), START)
+    timetable.add(new_poll("nodes"), START)
+
+    assert [entry.poll.name for entry in timetable.take(START)] == ["nodes"]
+
+
+def test_removed_poll_ends_its_run_and_does_not_run_again() -> None:
+    timetable = Timetable()
+    timetable.add(new_poll("running"), START)
+    (running,) = timetable.take(START)
+    timetable.add(new_poll("waiting"), START)
+    for name in ("running", "waiting", "unknown"):
+        timetable.remove(name)
+    timetable.end(running, COMPLETED, START)
+
+    assert timetable.take(START + HOUR) == []

@@ -174,3 +174,23 @@ def test_threads_do_not_keep_the_process(workers: Workers) -> None:
 
     assert all(thread.daemon for thread in threading.enumerate() if thread.name == "test")
     gate.open()
+
+
+def test_call_without_the_slot_does_not_free_the_slot_of_another_call(workers: Workers) -> None:
+    before_request, computing, after_request, later = Gate(), Gate(), Calls(), Calls()
+
+    def read_long_list() -> None:
+        with workers.waiting():
+            before_request()
+            with workers.waiting():
+                pass
+            after_request()
+
+    workers.submit(read_long_list, computing, later)
+    assert computing.entered.wait_for(1)
+    before_request.open()
+
+    assert after_request.wait_for(1)
+    assert later.number == 0
+    computing.open()
+    assert later.wait_for(1)

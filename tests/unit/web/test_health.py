@@ -33,8 +33,7 @@ class FixedStore(Store[Rendered]):
         snapshots = [*snapshots]
         super().__init__([each.agent for each in snapshots], render_agent)
         self._entries = {each.agent.key: Entry(each, render_agent(each, None, None)) for each in snapshots}
-        self._unpolled = self._count_unpolled()
-        self._update_polled_clusters()
+        self._first_polls.replace(snapshots)
 
 
 HEALTHY = cluster(3)

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.client.errors import TooManyBytes
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB, MIB
-from nomad_exporter.nomad.sources import NODES
+from nomad_exporter.regions.nodes.source import NODES
 from tests.support.agents import scripted, sending
 from tests.support.answers import FakeClock
 from tests.support.transports import OK, transport

@@ -21,7 +21,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.tls import Trust
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
 from tests.support.transports import (
     CLOSED,
@@ -39,6 +39,7 @@ from tests.support.transports import (
     unusable,
 )
 from tests.support.waiting import PATIENCE
+from tools.catalogue import ALL_SOURCES
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
@@ -239,7 +240,7 @@ def test_stalled_response_times_out(response: bytes) -> None:
     assert failure == Failure(FailureReason.TIMEOUT, "no complete response within 100ms")
 
 
-@pytest.mark.parametrize("source", SOURCES, ids=str)
+@pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 def test_body_of_maximum_size_is_read(source: Source[Any]) -> None:
     body = b"x" * source.body_limit
     with scripted(answer(body)) as address:

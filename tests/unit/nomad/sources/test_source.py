@@ -16,8 +16,9 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT
 from tests.support.answers import REFUSED, FakeClock, recorded
+from tools.catalogue import ALL_SOURCES
 
-every_source = pytest.mark.parametrize("source", SOURCES, ids=str)
+every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 
 
 def test_names_are_label_values() -> None:
@@ -26,7 +27,7 @@ def test_names_are_label_values() -> None:
 
 @every_source
 def test_name_and_path_are_unique(source: Source[Any]) -> None:
-    assert [other for other in SOURCES if other.name == source.name or other.path == source.path] == [source]
+    assert [other for other in ALL_SOURCES if other.name == source.name or other.path == source.path] == [source]
 
 
 def test_optional_source_must_be_enabled() -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
-from nomad_exporter.metrics.render import CATALOGUE
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_sim.faults import CLUSTER_FAULTS, FAULTS
 from nomad_sim.incidents.catalogue import INCIDENTS
@@ -17,6 +16,7 @@ from nomad_sim.layout import setups
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.options import Options
 from tests.support.clusters import elected_cluster
+from tools.catalogue import FAMILIES
 
 EXPECTED_NAMES = [
     "leader-killed",
@@ -48,7 +48,7 @@ EXPECTED_NAMES = [
 UNPREDICTABLE = {"nomad_agent_leader_losses_total", "nomad_agent_last_change_timestamp_seconds"}
 """Metrics that no incident can expect: whether the first leader leads again depends on chance, and so does a time."""
 
-LABELS = {family.name: set(family.labels) for table in CATALOGUE for family in table}
+LABELS = {family.name: set(family.labels) for family in FAMILIES}
 
 each_incident = pytest.mark.parametrize("incident", INCIDENTS.values(), ids=lambda incident: incident.name)
 

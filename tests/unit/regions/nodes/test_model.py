@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.nomad.sources.nodes import Node, Nodes
+from nomad_exporter.regions.nodes.model import Node, Nodes
 
 
 def node(name: str = "c1", id: str = "11111111-a", status: str = "ready", **fields: Any) -> Node:

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import NODES, Reply
-from nomad_exporter.nomad.sources.nodes import FIRST_PAGE, NODES_LIMIT, Node, Nodes
+from nomad_exporter.nomad.sources import Reply
+from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.source import FIRST_PAGE, NODES, NODES_LIMIT
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 from tests.support.recordings import read_nodes
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.metrics.families.verdicts import CLUSTERS
+from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.formats import render_family
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate

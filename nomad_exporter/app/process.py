@@ -1,0 +1,100 @@
+"""The process of the exporter: sets up the log, the limits and the listeners, and serves until a signal arrives."""
+
+from __future__ import annotations
+
+import gc
+import logging
+import os
+from collections.abc import Iterable, Sequence
+
+from nomad_exporter import __version__
+from nomad_exporter.app.exporter import SYSTEMD_CHORE, Exporter, LoadConfig
+from nomad_exporter.app.listeners import format_address, open_listeners
+from nomad_exporter.app.open_files import raise_file_limit, share_files
+from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit
+from nomad_exporter.base import logs
+from nomad_exporter.base.text import shorten
+from nomad_exporter.config.model import Config
+from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
+from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
+from nomad_exporter.server.guard import WebConfig
+from nomad_exporter.server.systemd import alive_interval, notifier
+from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
+
+GC_THRESHOLDS = (700, 1, 1000)
+"""Make the garbage collector check new objects often, and all objects seldom. Each collection stops all threads.
+
+The collector starts when the number of objects has grown, but polls only replace objects. With the default thresholds,
+new objects would pile up, and cause pauses of 50 ms with 5,000 agents. A full collection takes 0.4 s and finds next to
+nothing, because polls leave no cycles of references.
+"""
+
+_log = logs.get_logger(__name__)
+
+
+def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
+    """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
+    gc.set_threshold(*GC_THRESHOLDS)
+    log = logs.set_up(config.log_level, config.log_format)
+    web = CurrentWebConfig(
+        config.server.web_config_file,
+        on_reload=lambda is_in_use: exporter.record_reload("web configuration", is_in_use),
+    )
+    files = share_files(raise_file_limit())
+    exporter = Exporter(
+        config,
+        load_config,
+        dropped_lines=lambda: log.dropped,
+        max_descriptor=files.polls,
+        file_limit=files.limit,
+        notify=notifier(os.environ),
+    )
+    listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
+    _log_start(config, web.value, listeners, files.limit)
+
+    def reload_if_changed() -> None:
+        if watch and watch.has_changed():
+            exporter.request_reload()
+
+    def start(call_soon: CallSoon) -> None:
+        if watch:
+            exporter.add_chore("watch of the configuration", WATCH_SECONDS, reload_if_changed)
+        if config.server.web_config_file:
+            exporter.add_chore("watch of the web configuration", WEB_WATCH_SECONDS, web.refresh)
+        alive_seconds = alive_interval(os.environ)
+        if alive_seconds:
+            # The report passes through the event loop, so it also proves that the exporter still responds.
+            exporter.add_chore(SYSTEMD_CHORE, alive_seconds, exporter.report_to_systemd, through=call_soon)
+        exporter.start()
+
+    serve(listeners, on_start=start, on_hangup=exporter.request_reload)
+    _log.info("stopping")
+    have_polls_ended = exporter.stop()
+    if not have_polls_ended:
+        # A poll cannot be interrupted, and a normal exit could wait for it.
+        logging.shutdown()
+        os._exit(0)
+    return 0
+
+
+def _log_start(config: Config, web: WebConfig, listeners: Sequence[Listener], file_limit: int) -> None:
+    seeds = [f"discover={seed.agent.address}" for seed in config.seeds]
+    agents = [f"{agent.name}={agent.address}" for agent in config.agents]
+    _log.info(
+        "started",
+        version=__version__,
+        agents=len(config.agents),
+        monitoring=",".join(shorten(seeds + agents)),
+        serving=_addresses(listeners[:1]),
+        scheme="https" if web.context else "http",
+    )
+    if config.server.probe_listen:
+        _log.info("serving probes", address=_addresses(listeners[1:]))
+    for error in web.errors:
+        _log.error(error)
+    log_warnings((*config.warnings, *web.warnings))
+    warn_of_file_limit(config, file_limit)
+
+
+def _addresses(listeners: Iterable[Listener]) -> str:
+    return ",".join(format_address(listening) for listener in listeners for listening in listener.sockets)

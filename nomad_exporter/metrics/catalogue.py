@@ -1,0 +1,31 @@
+"""The catalogue of the families about agents, clusters and discovery. Each subject of regions brings its own."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from nomad_exporter.metrics.families import ANSWERS
+from nomad_exporter.metrics.families.clusters import CLUSTERS
+from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
+from nomad_exporter.metrics.families.transitions import TRANSITIONS
+from nomad_exporter.metrics.families.verdicts import VERDICTS
+from nomad_exporter.metrics.family import Family
+from nomad_exporter.metrics.formats import Format, name_in
+
+CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
+    (AGENT_INFO,),
+    CLUSTERS,
+    VERDICTS,
+    POLLS,
+    (OMITTED,),
+    TRANSITIONS,
+    *ANSWERS.values(),
+    (OMITTED_FAMILIES,),
+    DISCOVERY,
+    (OMITTED_TARGETS,),
+)
+"""The tables of families, in the order of the exposition."""
+
+NAMES = frozenset(name_in(form, family.header) for form in Format for table in CATALOGUE for family in table)
+"""The names of these families in both formats. An unknown stat must not take one of these names."""

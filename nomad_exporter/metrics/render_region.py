@@ -1,0 +1,61 @@
+"""Renders a listing of a region as exposition text, once for each answer. ``page.py`` joins the lines at a scrape."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from nomad_exporter.agents.budget import Budget
+from nomad_exporter.metrics.formats import Chunks, render_table
+from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
+from nomad_exporter.regions.listing import Listing
+
+_HOUR = 3600.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RenderedListing:
+    """The rendered sample lines of one ``answer`` about a region."""
+
+    answer: object
+    metrics: SubjectMetrics[Any, Any]
+    region_chunks: Chunks
+    item_chunks: Mapping[Hashable, Chunks]
+    budget: Budget[Hashable]
+    """The identities of the items that were exported in this hour."""
+    omitted: Mapping[str, int]
+    """The number of items that the budget left out, by the name of the subject."""
+
+
+def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> RenderedListing:
+    """Render as many items of a listing as the budget allows. Reuse the lines of the items that have not changed."""
+    # An unchanged answer counts again in the next hour of the budget.
+    if previous and previous.answer is listing.answer and not previous.budget.is_over(listing.answered):
+        return previous
+    metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
+    budget: Budget[Hashable] = Budget(metrics.items_per_hour, _HOUR)
+    old_chunks: Mapping[Hashable, Chunks] = {}
+    if previous:
+        budget = previous.budget
+        old_chunks = previous.item_chunks
+    identities = {item: metrics.item_identity(item) for item in metrics.items(listing.answer)}
+    budget = budget.admit(identities.values(), listing.answered)
+    item_chunks = {}
+    for item, identity in identities.items():
+        if identity in budget.admitted:
+            item_chunks[item] = old_chunks.get(item) or _render_item(listing, item)
+    return RenderedListing(
+        answer=listing.answer,
+        metrics=metrics,
+        region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.answer), ""),
+        item_chunks=item_chunks,
+        budget=budget,
+        omitted={listing.subject.source.name: len(identities) - len(item_chunks)},
+    )
+
+
+def _render_item(listing: Listing[Any], item: Hashable) -> Chunks:
+    metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
+    labels = metrics.item_labels(listing.region, item)
+    return render_table(metrics.item_families, InRegion(listing.region, item), labels)

@@ -1,0 +1,44 @@
+"""The metrics of a subject of regions: families about the whole answer, and families about each of its items."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from nomad_exporter.metrics.family import Family, T
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import A
+
+Item = TypeVar("Item", bound=Hashable)
+
+
+@dataclass(frozen=True, slots=True)
+class InRegion(Generic[T]):
+    """An answer about a region, or an item of that answer, together with the region."""
+
+    region: RegionKey
+    value: T
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class SubjectMetrics(Generic[A, Item]):
+    """How the answers about one subject become series."""
+
+    region_families: tuple[Family[InRegion[A]], ...]
+    """The families about the answer as a whole, such as the number of nodes."""
+    item_families: tuple[Family[InRegion[Item]], ...]
+    """The families about each item, such as the status of a node."""
+    items: Callable[[A], Iterable[Item]]
+    """Returns the items of an answer. An item that equals an item of the previous answer is not rendered again."""
+    item_labels: Callable[[RegionKey, Item], str]
+    """Returns the formatted labels that come first in every series about an item."""
+    item_identity: Callable[[Item], Hashable]
+    """Returns all label values of an item that its owner can choose. With other values, the item has new series."""
+    items_per_hour: int
+    """How many different identities a region may have in an hour. Further items are left out."""
+
+    @property
+    def families(self) -> tuple[Family[Any], ...]:
+        """All families, in the order of the exposition."""
+        return (*self.region_families, *self.item_families)

@@ -1,0 +1,64 @@
+"""Listings: the newest answer about one subject of one region, and where the answer came from."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Generic
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.sources import A
+from nomad_exporter.regions.subject import Subject
+
+
+@dataclass(frozen=True, slots=True)
+class AskedServer:
+    """The server that gave an answer, as the exporter knew it at that time."""
+
+    agent: AgentKey
+    id: str
+    """The server's Raft ID. It is empty if the server may have restarted since it reported the ID."""
+    cluster_ids: frozenset[str]
+    """The Raft IDs of the server and of all its peers."""
+
+    def is_in_same_cluster(self, other: AskedServer) -> bool:
+        """Return whether both servers have one Raft log. A cluster that was rebuilt under its old name has another."""
+        return not self.cluster_ids.isdisjoint(other.cluster_ids)
+
+
+@dataclass(frozen=True, slots=True)
+class Listing(Generic[A]):
+    """An answer about a subject of a region."""
+
+    region: RegionKey
+    subject: Subject[A, Any]
+    answer: A
+    answered: Instant
+    server: AskedServer
+
+    def is_fresh(self, now: Instant) -> bool:
+        """Return whether the answer is recent enough to be shown."""
+        return now.since(self.answered) <= self.subject.max_age
+
+
+def describe_server(server: Snapshot, *, has_closed_connection: bool = False) -> AskedServer:
+    """Return who a server is. If it has closed a connection since its snapshot was made, it may have restarted."""
+    cluster_ids: set[str] = set()
+    answer = server.server_answer
+    if answer and answer.configuration:
+        cluster_ids.update(peer.id for peer in answer.configuration)
+    if answer and answer.member and answer.member.id:
+        cluster_ids.add(answer.member.id)
+    own_id = "" if has_closed_connection else confirmed_id(server)
+    return AskedServer(server.agent.key, own_id, frozenset(cluster_ids))
+
+
+def confirmed_id(server: Snapshot) -> str:
+    """Return the Raft ID of a server. Return an empty text if another process may now answer at its address."""
+    answer = server.server_answer
+    if answer is None or answer.member is None:
+        return ""
+    if server.other_agent or server.history.may_have_restarted:
+        return ""
+    return answer.member.id

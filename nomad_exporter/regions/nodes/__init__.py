@@ -1,0 +1,1 @@
+"""The subject ``nodes``: the clients of a region, as its servers know them."""

@@ -1,0 +1,142 @@
+"""Nodes as values: the list of a region, without the nodes that were replaced, and with a unique name for each node."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import KW_ONLY, dataclass, field, replace
+from functools import cached_property
+
+from nomad_exporter.nomad.agent import RegionKey
+
+DOWN = "down"
+
+
+NODE_STATUSES = ("initializing", "ready", "disconnected", DOWN)
+
+
+@dataclass(frozen=True, slots=True)
+class Node:
+    """A client as the servers know it. What they did not report is empty or None."""
+
+    id: str
+    name: str
+    _: KW_ONLY
+    address: str = ""
+    """The host of its HTTP API, without the port."""
+    datacenter: str = ""
+    pool: str = ""
+    node_class: str = ""
+    version: str = ""
+    status: str = ""
+    eligible: bool | None = None
+    draining: bool | None = None
+    create_index: int = 0
+    """The index of the Raft log at which the node was registered."""
+    modify_index: int = 0
+    """The index of the Raft log at which the node last changed."""
+    own_name: str = ""
+    """The name that the node has registered, if ``name`` differs from it."""
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the node is down but still eligible, which means that nobody drained it first."""
+        return self.status == DOWN and bool(self.eligible)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeNames:
+    """The labels ``agent`` that discovery has given out in a region, so that a node has the name of its agent."""
+
+    by_id: Mapping[str, str] = field(default_factory=dict)
+    reserved: frozenset[str] = frozenset()
+    """The names of the servers, which no other node may have."""
+    suffix: str = ""
+    """The end of the name of every node that is not in ``by_id``. It names the region if the cluster has several."""
+
+
+OWN_NAMES = NodeNames()
+"""The names without discovery. Each node has its own name, unless an older node has the same name."""
+
+
+@dataclass(frozen=True, eq=False)
+class Nodes:
+    """The answer to ``GET /v1/nodes``. It equals only itself, because comparing thousands of nodes is slow."""
+
+    listed: tuple[Node, ...]
+    """The nodes as Nomad lists them, each ID once. While no node changes, this stays the same object."""
+    index: int | None = None
+    """The Raft index of the list, or None if it was not reported. Every update of an allocation moves it, too."""
+    next_token: str = ""
+    """Where the next page begins. Empty on the last page."""
+    invalid_fields: tuple[str, ...] = ()
+    omitted: Mapping[str, int] = field(default_factory=dict)
+    has_leader: bool = True
+    names: NodeNames = OWN_NAMES
+
+    @cached_property
+    def current(self) -> tuple[Node, ...]:
+        """The nodes that were not replaced, sorted by name. No two of them have the same name."""
+        nodes = _name_uniquely(_without_replaced(self.listed), self.names)
+        return tuple(sorted(nodes, key=lambda node: node.name))
+
+    @cached_property
+    def counts(self) -> Mapping[tuple[str, bool], int]:
+        """The number of current nodes by status and eligibility, zeros included."""
+        tally = Counter((node.status, node.eligible) for node in self.current)
+        return {(status, eligible): tally[status, eligible] for status in NODE_STATUSES for eligible in (True, False)}
+
+    @cached_property
+    def lost(self) -> tuple[str, ...]:
+        """The names of the current nodes that are lost."""
+        return tuple(node.name for node in self.current if node.is_lost)
+
+
+def with_names(names_by_region: Mapping[RegionKey, NodeNames], region: RegionKey, nodes: Nodes) -> Nodes:
+    """Return the ``nodes`` of a region with the names from discovery. Return the same object if it has these names."""
+    names = names_by_region.get(region, OWN_NAMES)
+    if names is nodes.names or names == nodes.names:
+        return nodes
+    return replace(nodes, names=names)
+
+
+def _without_replaced(nodes: Collection[Node]) -> list[Node]:
+    """Return the nodes, except those that are down and have a successor.
+
+    A successor is a living node with the same name. It either has the same address, or was created after the old node
+    went down.
+    """
+    living = [node for node in nodes if node.status != DOWN]
+    living_places = {(node.name, node.address) for node in living}
+    oldest_first = sorted(living, key=lambda node: node.create_index)
+    newest_creation = {node.name: node.create_index for node in oldest_first}
+
+    def has_successor(node: Node) -> bool:
+        return (node.name, node.address) in living_places or newest_creation.get(node.name, 0) > node.modify_index
+
+    return [node for node in nodes if node.status != DOWN or not has_successor(node)]
+
+
+def _name_uniquely(nodes: Iterable[Node], names: NodeNames) -> Iterable[Node]:
+    """Yield each node with its name from ``names``, or else with a name that is still free.
+
+    The oldest node chooses first. If a node's own name is taken, a part of its ID or the whole ID is appended.
+    """
+    taken = {*names.reserved, *names.by_id.values()}
+    for node in sorted(nodes, key=lambda node: (node.create_index, node.id)):
+        name = names.by_id.get(node.id)
+        if name is None:
+            choices = (choice + names.suffix for choice in possible_names(node.name, node.id))
+            name = next((choice for choice in choices if choice not in taken), None)
+        if not name:
+            continue  # Other nodes have taken even the name with this node's whole ID, which they must have imitated.
+        taken.add(name)
+        if name == node.name:
+            yield node
+        else:
+            yield replace(node, name=name, own_name=node.name)
+
+
+def possible_names(name: str, node_id: str) -> tuple[str, ...]:
+    """Return the labels ``agent`` that a node can have, in the order of preference."""
+    return name, f"{name}-{node_id[:8]}", f"{name}-{node_id}"

@@ -1,0 +1,139 @@
+"""The reader of regions: asks one server for a subject, and asks the next server after a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from msgspec.structs import replace
+
+from nomad_exporter.agents.events import Change
+from nomad_exporter.agents.poller import Wire, has_hung, log_poll, poll
+from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.store import Store
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.nomad.agent import Agent, RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import Source
+from nomad_exporter.regions.choice import servers_to_ask
+from nomad_exporter.regions.listing import describe_server
+from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.regions.subject import Subject
+from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
+
+MAX_ATTEMPTS = 3
+"""How many servers one read asks in turn. The next read begins with the servers that were not asked."""
+
+
+@dataclass(frozen=True, slots=True)
+class Receipt:
+    """What the snapshot of a server keeps of an answer about its region. The answer itself is in the region's store."""
+
+    invalid_fields: tuple[str, ...]
+    omitted: Mapping[str, int]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RegionReader:
+    """Reads subjects into the store of ``regions``.
+
+    Each attempt also counts as a poll of the server that was asked, in the store of ``agents``. So the metrics of
+    polls, the log and the status page name the server that fails.
+    """
+
+    agents: Store[Any]
+    regions: RegionStore[Any]
+    find_wire: Callable[[Agent], Wire | None]
+    """Returns the wire to an agent, or None if a reload has removed or changed the agent."""
+    clock: Clock
+    on_changes: Callable[[Agent, Sequence[Change]], None]
+    """Receives what an attempt has changed about a server, such as that its polls now fail."""
+    beside_polls: Callable[[], AbstractContextManager[object]] = nullcontext
+    """The context in which a read runs. It lets the polls of agents go on while a long list is decoded."""
+
+    def scheduled_polls(self, region: RegionKey) -> list[ScheduledPoll]:
+        """Return a scheduled poll for each enabled subject of a region."""
+        return [
+            ScheduledPoll(
+                name=f"{region.cluster} region {region.name} {subject.source.name}",
+                interval=subject.interval,
+                action=partial(self.read, region, subject),
+                is_wanted=partial(self.can_read, region, subject.source),
+                target=subject.timeout,
+            )
+            for subject in self.regions.subjects
+        ]
+
+    def can_read(self, region: RegionKey, source: Source[Any]) -> bool:
+        """Return whether the region has a server that can be asked."""
+        return bool(servers_to_ask(self.agents.servers_of(region), source))
+
+    def read(self, region: RegionKey, subject: Subject[Any, Any], lateness: float = 0.0) -> PollOutcome:
+        """Read a subject once, ``lateness`` seconds after the read was due.
+
+        After a failure, ask the next server at once, if its timeout would end before the next read is due.
+        """
+        began = self.clock()
+        servers = servers_to_ask(self.agents.servers_of(region), subject.source)
+        hanging_servers = 0
+        with self.beside_polls():
+            for server in servers[:MAX_ATTEMPTS]:
+                reading = self._ask(server, region, subject, lateness)
+                if reading is None or not _could_another_server_answer(reading):
+                    return PollOutcome.COMPLETED
+                if has_hung(reading, subject.timeout):
+                    hanging_servers += 1
+                time_left = subject.interval - lateness - self.clock().since(began)
+                if time_left < subject.timeout:
+                    break
+        # A backoff would also delay the attempt with a server that may still answer.
+        if servers and hanging_servers == len(servers):
+            return PollOutcome.HUNG
+        return PollOutcome.COMPLETED
+
+    def _ask(
+        self, server: Snapshot, region: RegionKey, subject: Subject[Any, Any], lateness: float
+    ) -> Reading[Any] | None:
+        """Ask one server, and record the outcome in both stores. Return None if a reload has made the read obsolete."""
+        wire = self.find_wire(server.agent)
+        if wire is None:
+            return None
+        source = subject.source
+        previous = self._previous_answer(server, region, source)
+        reading = poll(source, wire, self.clock, subject.timeout, lateness, previous)
+        log_poll(server.agent, reading)
+        answer = reading.outcome
+        if isinstance(answer, Failure):
+            self._record_poll(server.agent, reading)
+            return reading
+        asked = describe_server(server, has_closed_connection=reading.was_closed)
+        entry = self.regions.record(region, source, answer, reading.ended, asked)
+        if entry is None:
+            return None
+        receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
+        self._record_poll(server.agent, replace(reading, outcome=receipt))
+        # The other servers are no longer asked, so their old failures would never end.
+        others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
+        self.agents.clear(source, others)
+        return reading
+
+    def _previous_answer(self, server: Snapshot, region: RegionKey, source: Source[Any]) -> Any:
+        """Return the newest answer if it came from the cluster of ``server``, so that their indexes are comparable."""
+        listing = self.regions.get(region, source)
+        if listing and listing.server.is_in_same_cluster(describe_server(server)):
+            return listing.answer
+        return None
+
+    def _record_poll(self, agent: Agent, reading: Reading[Any]) -> None:
+        changes = self.agents.record(agent, reading)
+        if changes:
+            self.on_changes(agent, changes)
+
+
+def _could_another_server_answer(reading: Reading[Any]) -> bool:
+    """Return whether a poll has failed for a reason that may not apply to the other servers."""
+    # Every server has the same list, so a list that is too long would only be sent again.
+    return isinstance(reading.outcome, Failure) and reading.outcome.reason is not FailureReason.TOO_LARGE

@@ -1,0 +1,101 @@
+"""The store of regions: the newest listing of each subject of each region, and its rendered metrics."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Container, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Generic, Protocol, TypeVar
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources import A, Source
+from nomad_exporter.regions.listing import AskedServer, Listing
+from nomad_exporter.regions.subject import Subject
+
+
+class Rendering(Protocol):
+    """What was rendered from a listing. ``omitted`` counts the items that a limit left out, by their kind."""
+
+    @property
+    def omitted(self) -> Mapping[str, int]: ...
+
+
+R = TypeVar("R", bound=Rendering)
+
+
+@dataclass(frozen=True, slots=True)
+class RegionEntry(Generic[R]):
+    """A listing, and what was rendered from it."""
+
+    listing: Listing[Any]
+    rendered: R
+
+
+class RegionStore(Generic[R]):
+    """The newest listing of every enabled subject of every region. Safe for threads.
+
+    ``render`` receives each new listing, and the previous rendering if there is one. Rendering thousands of nodes takes
+    a moment, so this store has a lock of its own, for which no poll of an agent waits. Reading needs no lock.
+    """
+
+    def __init__(self, render: Callable[[Listing[Any], R | None], R]) -> None:
+        self._render = render
+        self._lock = threading.Lock()
+        self._subjects: Mapping[Source[Any], Subject[Any, Any]] = {}
+        self._entries: dict[tuple[RegionKey, Source[Any]], RegionEntry[R]] = {}
+
+    @property
+    def subjects(self) -> tuple[Subject[Any, Any], ...]:
+        """The enabled subjects."""
+        return tuple(self._subjects.values())
+
+    def configure(self, subjects: Iterable[Subject[Any, Any]]) -> None:
+        """Replace the subjects. Discard the listings of disabled subjects, and annotate the other listings again."""
+        with self._lock:
+            self._subjects = {subject.source: subject for subject in subjects if subject.is_enabled}
+            for (region, source), entry in tuple(self._entries.items()):
+                if source in self._subjects:
+                    self._put(replace(entry.listing, subject=self._subjects[source]))
+                else:
+                    del self._entries[region, source]
+
+    def keep(self, regions: Container[RegionKey]) -> None:
+        """Discard the listings of all regions except these."""
+        with self._lock:
+            self._entries = {key: entry for key, entry in self._entries.items() if entry.listing.region in regions}
+
+    def record(
+        self, region: RegionKey, source: Source[A], answer: A, answered: Instant, server: AskedServer
+    ) -> RegionEntry[R] | None:
+        """Keep an answer as the newest listing, and return its entry. Return None if the subject is disabled."""
+        with self._lock:
+            subject = self._subjects.get(source)
+            if subject is None:
+                return None
+            return self._put(Listing(region, subject, answer, answered, server))
+
+    def _put(self, listing: Listing[Any]) -> RegionEntry[R]:
+        """Annotate, render and keep a listing. The caller holds the lock."""
+        key = (listing.region, listing.subject.source)
+        annotated = replace(listing, answer=listing.subject.annotate(listing.region, listing.answer))
+        previous = self._entries.get(key)
+        rendered = self._render(annotated, previous.rendered if previous else None)
+        entry = RegionEntry(annotated, rendered)
+        self._entries[key] = entry
+        return entry
+
+    def get(self, region: RegionKey, source: Source[A]) -> Listing[A] | None:
+        """Return the newest listing of a subject, however old it is. Return None if no server has answered."""
+        entry = self._entries.get((region, source))
+        return entry.listing if entry else None
+
+    def fresh_entries(self, now: Instant) -> list[RegionEntry[R]]:
+        """Return the entries of all regions and subjects whose listings are recent enough to be shown."""
+        entries = tuple(self._entries.values())  # A copy, because another thread may add an entry.
+        return [entry for entry in entries if entry.listing.is_fresh(now)]
+
+    def fresh_answers(self, source: Source[A], now: Instant) -> dict[RegionKey, A]:
+        """Return the answer about one subject for each region whose listing is recent enough to be shown."""
+        listings = [entry.listing for entry in self.fresh_entries(now)]
+        return {listing.region: listing.answer for listing in listings if listing.subject.source is source}
