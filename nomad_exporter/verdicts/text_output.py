@@ -40,8 +40,10 @@ def _performance_data(question: str, reports: Sequence[Report]) -> str:
 
 def _voter_numbers(report: Report, is_named: bool) -> str:
     names = (name for name in ("voters", "healthy", "quorum_size") if name in report.details)
-    label = "'" + to_plain_text(report.name).replace("'", "''") + " {}'" if is_named else "{}"
-    return " ".join(f"{label.format(name)}={report.details[name]}" for name in names)
+    if not is_named:
+        return " ".join(f"{name}={report.details[name]}" for name in names)
+    cluster = to_plain_text(report.name).replace("'", "''")
+    return " ".join(f"'{cluster} {name}'={report.details[name]}" for name in names)
 
 
 def _remedies(reports: Sequence[Report]) -> list[str]:
