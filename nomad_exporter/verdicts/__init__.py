@@ -1,1 +1,1 @@
-"""Health verdicts: live, ready and quorum, as pure functions of snapshots and an instant."""
+"""Health verdicts: live, ready and quorum. Each verdict is a pure function of snapshots and an instant."""

@@ -267,7 +267,7 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
         return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
     if cluster.quorum:
         states, effect = (cluster.quorum, *cluster.quorum.others), "losing one more would lose quorum"
-        problems = (find_problem(each, effect, counts=True, could_count=True) for each in states)
+        problems = (find_problem(each, effect, is_healthy_voter=True, may_be_healthy_voter=True) for each in states)
         safe = quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
         return next(filter(None, problems), safe)
     if cluster.is_out_of_reach:

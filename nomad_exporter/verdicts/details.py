@@ -13,49 +13,70 @@ from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question
 
 NOMAD_HEALTH = "health"
-"""The question beside those of ``Question``: what Nomad itself reports."""
-
+"""The question that asks for Nomad's own health check. It is no ``Question``, as the exporter only passes it on."""
 
 Detail = str | int | float | bool | Sequence[str]
-
-
 Details = Mapping[str, Detail]
+"""The values behind a verdict, by name. Durations are in seconds."""
+
+_RawDetails = Mapping[str, Detail | None]
+"""Details that may still include unknown values, which are None or empty."""
 
 
 def verdict_details(evaluation: Evaluation, question: str) -> Details:
-    """Return the values behind a verdict by name, durations in seconds; unknown values are left out."""
-    return known_values(_DETAILS[question](evaluation))
+    """Return the known values behind a verdict."""
+    return _without_unknown(_DETAILS[question](evaluation))
 
 
-def known_values(values: Mapping[str, Detail | None]) -> Details:
-    return {name: value for name, value in values.items() if value is not None and value not in ("", ())}
+def voter_details(state: QuorumState | None) -> Details:
+    """Return the known values about the voters of a Raft group."""
+    if state is None:
+        return {}
+    details: dict[str, Detail | None] = {"voters": state.count.total}
+    for health, number in state.voters_by_health.items():
+        details[str(health)] = number
+    details["quorum_size"] = state.count.quorum_size
+    details["failure_tolerance"] = state.failure_tolerance
+    details["basis"] = state.basis
+    details["leader"] = state.leader
+    details["expected"] = state.expected
+    return _without_unknown(details)
 
 
-def _live_details(evaluation: Evaluation) -> Mapping[str, Detail | None]:
+def _without_unknown(details: _RawDetails) -> Details:
+    return {name: value for name, value in details.items() if value is not None and value not in ("", ())}
+
+
+def _live_details(evaluation: Evaluation) -> _RawDetails:
     failure = evaluation.snapshot[HEALTH].failure
-    failures = evaluation.snapshot.consecutive_failures
-    return {"consecutive_failures": failures, "failure": str(failure) if failure else None}
-
-
-def _ready_details(evaluation: Evaluation) -> Mapping[str, Detail | None]:
-    agent_self, verdict = evaluation.snapshot[SELF].answer, evaluation.verdicts.get(Question.READY)
-    if verdict and verdict.not_checked:
-        return {**_health_details(evaluation), "not_checked": verdict.not_checked}
     return {
-        **_health_details(evaluation),
-        **(_server_details(agent_self) if agent_self and Role.SERVER in agent_self.roles else {}),
-        **(_client_details(agent_self) if agent_self else {}),
+        "consecutive_failures": evaluation.snapshot.consecutive_failures,
+        "failure": str(failure) if failure else None,
     }
 
 
-def _health_details(evaluation: Evaluation) -> Details:
+def _ready_details(evaluation: Evaluation) -> _RawDetails:
+    details = dict(_health_details(evaluation))
+    verdict = evaluation.verdicts.get(Question.READY)
+    agent_self = evaluation.snapshot[SELF].answer
+    if verdict and verdict.not_checked:
+        details["not_checked"] = verdict.not_checked
+    elif agent_self:
+        if Role.SERVER in agent_self.roles:
+            details.update(_server_details(agent_self))
+        details.update(_client_details(agent_self))
+    return details
+
+
+def _health_details(evaluation: Evaluation) -> _RawDetails:
     """Return Nomad's message about the health of each role, named ``server_health`` and ``client_health``."""
     health = evaluation.snapshot[HEALTH]
-    checks = health.answer.plain.checks if health.answer and not health.failure else {}
-    return {f"{role}_health": check.message for role, check in sorted(checks.items())}
+    if health.answer is None or health.failure:
+        return {}
+    return {f"{role}_health": check.message for role, check in sorted(health.answer.plain.checks.items())}
 
 
-def _server_details(agent_self: AgentSelf) -> Mapping[str, Detail | None]:
+def _server_details(agent_self: AgentSelf) -> _RawDetails:
     server = find_own_server(agent_self)
     return {
         "leader_address": agent_self.leader_address,
@@ -66,28 +87,14 @@ def _server_details(agent_self: AgentSelf) -> Mapping[str, Detail | None]:
     }
 
 
-def _client_details(agent_self: AgentSelf) -> Mapping[str, Detail | None]:
+def _client_details(agent_self: AgentSelf) -> _RawDetails:
     return {
         "heartbeat_seconds": agent_self.numbers.get("client.last_heartbeat"),
         "heartbeat_ttl_seconds": agent_self.numbers.get("client.heartbeat_ttl"),
     }
 
 
-def voter_details(state: QuorumState | None) -> Mapping[str, Detail | None]:
-    if state is None:
-        return {}
-    return {
-        "voters": state.count.total,
-        **{str(health): number for health, number in state.voters_by_health.items()},
-        "quorum_size": state.count.quorum_size,
-        "failure_tolerance": state.failure_tolerance,
-        "basis": state.basis,
-        "leader": state.leader,
-        "expected": state.expected,
-    }
-
-
-_DETAILS: Mapping[str, Callable[[Evaluation], Mapping[str, Detail | None]]] = {
+_DETAILS: Mapping[str, Callable[[Evaluation], _RawDetails]] = {
     Question.LIVE: _live_details,
     Question.READY: _ready_details,
     Question.QUORUM: lambda evaluation: voter_details(evaluation.quorum_state),
@@ -96,23 +103,33 @@ _DETAILS: Mapping[str, Callable[[Evaluation], Mapping[str, Detail | None]]] = {
 
 
 def source_ages(evaluation: Evaluation, question: str, now: Instant) -> Mapping[str, float]:
-    """Return the age in seconds of the newest ``poll`` and of the newest answer of each source of the verdict."""
+    """Return the age in seconds of the newest answer from each source that a verdict uses, by the source's name.
+
+    The key ``poll`` has the age of the newest poll, answered or not. That is the only age of the live verdict.
+    """
     snapshot = evaluation.snapshot
-    found = {"poll": now.since(snapshot.last_poll_ended)} if snapshot.last_poll_ended else {}
-    # The live verdict has no source: it depends on polls, whether or not they are answered.
+    ages = {}
+    if snapshot.last_poll_ended:
+        ages["poll"] = now.since(snapshot.last_poll_ended)
     for source in SOURCES:
-        if question in source.verdicts and (answered := snapshot[source].answered):
-            found[source.name] = now.since(answered)
-    return found
+        if question not in source.verdicts:
+            continue
+        answered_at = snapshot[source].answered
+        if answered_at:
+            ages[source.name] = now.since(answered_at)
+    return ages
 
 
 def verdict_age(evaluation: Evaluation, question: Question, now: Instant) -> float | None:
-    """Return the age in seconds of a verdict as a whole; None before the first poll has ended.
+    """Return the age in seconds of a verdict as a whole, or None before the first poll has ended.
 
-    A quorum verdict is as old as the oldest health answer of the cluster's healthy servers. Any other verdict is as old
+    A quorum verdict is as old as the oldest health answer of the group's healthy servers. Any other verdict is as old
     as the newest poll.
     """
-    state, last = evaluation.quorum_state, evaluation.snapshot.last_poll_ended
+    state = evaluation.quorum_state
     if question is Question.QUORUM and state and state.oldest_evidence is not None:
         return state.oldest_evidence
-    return now.since(last) if last else None
+    last_poll_ended = evaluation.snapshot.last_poll_ended
+    if last_poll_ended is None:
+        return None
+    return now.since(last_poll_ended)

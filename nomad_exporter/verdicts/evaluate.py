@@ -9,11 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.verdicts.live import live
-from nomad_exporter.verdicts.quorum.agent import (
-    ServerQuorum,
-    agent_quorum,
-    server_quorums,
-)
+from nomad_exporter.verdicts.quorum.agent import ServerQuorum, agent_verdict, server_quorums
 from nomad_exporter.verdicts.quorum.client import NO_KNOWN_SERVERS, KnownServers, find_known_servers
 from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.ready import ready
@@ -24,7 +20,7 @@ from nomad_exporter.verdicts.verdict import Verdict
 
 
 class AgentState(StrEnum):
-    """The state of an agent, the worst first: the label ``state``, and the value of ``?state=``."""
+    """The state of an agent, the worst first. The value is used in the label ``state`` and in ``?state=``."""
 
     NOT_LIVE = "not_live"
     NOT_READY = "not_ready"
@@ -42,7 +38,12 @@ class AgentState(StrEnum):
         return _TONES[self]
 
 
-_TONES = dict(zip(AgentState, Tone, strict=True))
+_TONES: Mapping[AgentState, Tone] = {
+    AgentState.NOT_LIVE: Tone.BAD,
+    AgentState.NOT_READY: Tone.WARN,
+    AgentState.UNKNOWN: Tone.UNKNOWN,
+    AgentState.READY: Tone.OK,
+}
 
 
 class Evaluation(NamedTuple):
@@ -51,7 +52,7 @@ class Evaluation(NamedTuple):
     snapshot: Snapshot
     verdicts: Mapping[Question, Verdict]
     quorum_state: QuorumState | None = None
-    """That of the agent's cluster; None if it is not known, or if the quorum was not evaluated."""
+    """The state of the agent's Raft group; None if it is not known, or if the quorum was not evaluated."""
 
     @property
     def state(self) -> AgentState:
@@ -60,14 +61,19 @@ class Evaluation(NamedTuple):
             return AgentState.NOT_LIVE
         if self.verdicts[Question.READY].ok:
             return AgentState.READY
-        return AgentState.NOT_READY if self.is_readiness_known else AgentState.UNKNOWN
+        if self.is_readiness_known:
+            return AgentState.NOT_READY
+        return AgentState.UNKNOWN
 
     @property
     def is_readiness_known(self) -> bool:
         """Whether the verdict ``ready`` is about the agent, and not about a lack of polls."""
-        verdict, states = self.verdicts[Question.READY], self.snapshot.states.values()
+        verdict = self.verdicts[Question.READY]
+        if verdict.reason in NOT_POLLED_REASONS:
+            return False
+        states = self.snapshot.states.values()
         failures = [state.failure for state in states if state.failure and Question.READY in state.source.verdicts]
-        return verdict.reason not in NOT_POLLED_REASONS and verdict.is_proven(failures)
+        return verdict.is_proven(failures)
 
 
 def evaluate(
@@ -79,26 +85,25 @@ def evaluate(
 ) -> list[Evaluation]:
     """Evaluate the verdicts about the ``selected`` agents of a ``fleet``, in the order of the selection.
 
-    All servers of the fleet are evidence for the quorum of their cluster.
+    The quorum verdict uses all servers of the fleet as evidence, whether they are selected or not.
     """
     # Only the quorum depends on other agents, so other questions do not iterate over the fleet.
     if Question.QUORUM not in questions:
         return [evaluate_agent(snapshot, None, now, thresholds, questions) for snapshot in selected]
     snapshots = list(fleet)
-    quorums = server_quorums(snapshots, {snapshot.agent.key for snapshot in selected}, now, thresholds)
+    selected_keys = {snapshot.agent.key for snapshot in selected}
+    quorums = server_quorums(snapshots, selected_keys, now, thresholds)
+    servers_by_cluster: Mapping[str, KnownServers] = {}
     has_clients = not all(snapshot.may_be_server for snapshot in selected)
-    known_servers = find_known_servers(snapshots) if has_clients else {}
-    return [
-        evaluate_agent(
-            snapshot,
-            quorums.get(snapshot.agent.key),
-            now,
-            thresholds,
-            questions,
-            known_servers=known_servers.get(snapshot.agent.cluster, NO_KNOWN_SERVERS),
-        )
-        for snapshot in selected
-    ]
+    if has_clients:
+        servers_by_cluster = find_known_servers(snapshots)
+
+    evaluations = []
+    for snapshot in selected:
+        server = quorums.get(snapshot.agent.key)
+        known_servers = servers_by_cluster.get(snapshot.agent.cluster, NO_KNOWN_SERVERS)
+        evaluations.append(evaluate_agent(snapshot, server, now, thresholds, questions, known_servers=known_servers))
+    return evaluations
 
 
 def evaluate_agent(
@@ -110,18 +115,19 @@ def evaluate_agent(
     *,
     known_servers: KnownServers = NO_KNOWN_SERVERS,
 ) -> Evaluation:
-    """Evaluate the verdicts about one agent; ``server`` is None unless the agent is a server that has answered self."""
+    """Evaluate the verdicts about one agent. ``server`` is None unless the agent is a server with a view."""
     verdicts: dict[Question, Verdict] = {}
     for question in questions:
         if question is Question.QUORUM:
-            verdicts[question] = agent_quorum(snapshot, server, known_servers, now, thresholds)
+            verdicts[question] = agent_verdict(snapshot, server, known_servers, now, thresholds)
         else:
-            verdicts[question] = _RULES[question](snapshot, now, thresholds)
-    return Evaluation(snapshot, verdicts, server.quorum_state if server else None)
+            verdicts[question] = _SINGLE_AGENT_RULES[question](snapshot, now, thresholds)
+    quorum_state = server.quorum_state if server else None
+    return Evaluation(snapshot, verdicts, quorum_state)
 
 
-_RULES: Mapping[Question, Callable[[Snapshot, Instant, Thresholds], Verdict]] = {
+_SINGLE_AGENT_RULES: Mapping[Question, Callable[[Snapshot, Instant, Thresholds], Verdict]] = {
     Question.LIVE: live,
     Question.READY: ready,
 }
-"""The verdicts that depend on no other agent."""
+"""The rules of the verdicts that depend on no other agent."""

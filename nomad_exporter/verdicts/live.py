@@ -1,6 +1,7 @@
-"""The live verdict: whether the agent responds, so that a restart would not help."""
+"""The live verdict: whether the agent responds, so that a restart would not help.
 
-# The state of the agent's cluster never makes an agent not live.
+The state of the agent's cluster never makes an agent not live.
+"""
 
 from __future__ import annotations
 
@@ -13,39 +14,62 @@ from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets, poll_reason
 
+ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
-def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
-    """Return whether the agent is live: fewer than ``thresholds.failure_threshold`` health polls in a row failed.
-
-    Only unresponsive polls count as failed. Any HTTP status of Nomad and any TLS error is a response; what somebody
-    else returns for the agent is not. If nothing was proven recently, the agent counts as live. So does a server that
-    has never answered at its discovered address, which is only a guess, until gossip says that the server has failed.
-    """
-    if problem := find_missing_polls(Question.LIVE, snapshot, now, thresholds):
-        return problem
-    if not (snapshot.consecutive_failures or snapshot[HEALTH].failure):
-        return _RESPONDING
-    is_recent = snapshot.unresponsive_at and now.since(snapshot.unresponsive_at) <= thresholds.stall_timeout
-    failures = snapshot.consecutive_failures if is_recent else 0
-    if failures < thresholds.failure_threshold:
-        doubt = _doubt(snapshot, failures, thresholds)
-        return Verdict(Question.LIVE, VerdictReason.OK, doubt) if doubt else _RESPONDING
-    if may_listen_elsewhere(snapshot):
-        message = f"{_no_response(snapshot)}, but the server's address is a guess, and gossip reports no failure."
-        return Verdict(Question.LIVE, VerdictReason.OK, message)
-    failure = snapshot[HEALTH].failure
-    message = f"{_no_response(snapshot)}."
-    if failure and failure.counts_against_life:
-        return failed_poll_verdict(Question.LIVE, snapshot, failure, message)
-    # The newest failure is the exporter's own, which neither adds to the evidence nor takes it away.
-    return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, message)
-
+_NEVER_REACHED = (
+    "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
+    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
+    "list its address under agents in --config.file."
+)
+"""The remedy if a discovered agent has never answered at its address."""
 
 _RESPONDING = Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.")
 
+_TLS_REASONS = (FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED)
+
+
+def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
+    """Return whether the agent is live: fewer than ``failure_threshold`` health polls in a row had no response.
+
+    Any HTTP status from Nomad is a response, and so is any TLS error. An error from a gateway is not a response of the
+    agent. If no recent poll proves anything, the agent counts as live.
+
+    The discovered address of a server is only a guess. So a server that has never answered there counts as live until
+    gossip says that the server has failed.
+    """
+    problem = find_missing_polls(Question.LIVE, snapshot, now, thresholds)
+    if problem:
+        return problem
+    failure = snapshot[HEALTH].failure
+    if not snapshot.consecutive_failures and not failure:
+        return _RESPONDING
+
+    recent_failures = _count_recent_failures(snapshot, now, thresholds)
+    if recent_failures < thresholds.failure_threshold:
+        doubt = _describe_doubt(snapshot, recent_failures, thresholds)
+        if doubt:
+            return Verdict(Question.LIVE, VerdictReason.OK, doubt)
+        return _RESPONDING
+
+    silence = _describe_silence(snapshot)
+    if may_listen_elsewhere(snapshot):
+        message = f"{silence}, but the server's address is a guess, and gossip reports no failure."
+        return Verdict(Question.LIVE, VerdictReason.OK, message)
+    if failure and failure.counts_against_life:
+        return failed_poll_verdict(Question.LIVE, snapshot, failure, f"{silence}.")
+    # The newest poll was inconclusive, so the earlier polls without a response still decide.
+    return Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, f"{silence}.")
+
+
+def _count_recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> int:
+    """Return the number of health polls in a row without a response, or 0 if even the newest of them is too old."""
+    if snapshot.unresponsive_at is None or now.since(snapshot.unresponsive_at) > thresholds.stall_timeout:
+        return 0
+    return snapshot.consecutive_failures
+
 
 def may_listen_elsewhere(snapshot: Snapshot) -> bool:
-    """Return whether a server has never answered at the address that discovery guessed, and gossip knows no failure."""
+    """Return whether a server has never answered at the address that discovery guessed, but is alive in gossip."""
     registration = snapshot.agent.registration
     if registration is None or registration.role is not Role.SERVER:
         return False
@@ -58,75 +82,71 @@ def _was_never_reached(snapshot: Snapshot) -> bool:
 
 
 def find_missing_polls(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
-    """Return a verdict if the exporter has not polled the agent recently, else None."""
-    last = snapshot.last_poll_ended
-    if last is None:
+    """Return a verdict if the exporter has not polled the agent yet or not recently, otherwise None."""
+    if snapshot.last_poll_ended is None:
         return Verdict(question, VerdictReason.STARTING, "The first poll of the agent has not ended yet.")
-    idle = now.since(last)
-    if idle > thresholds.stall_timeout:
-        return Verdict(
-            question, VerdictReason.EXPORTER_STALLED, f"The exporter has not polled the agent for {humanize(idle)}."
-        )
+    idle_seconds = now.since(snapshot.last_poll_ended)
+    if idle_seconds > thresholds.stall_timeout:
+        message = f"The exporter has not polled the agent for {humanize(idle_seconds)}."
+        return Verdict(question, VerdictReason.EXPORTER_STALLED, message)
     return None
 
 
 def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
-    """Return the verdict after a failed poll, with the failure's remedy unless the agent merely does not respond."""
-    reason = poll_reason(failure) if failure else VerdictReason.POLL_ERROR
-    if reason is VerdictReason.POLL_ERROR:
-        return Verdict(question, reason, message, failure_remedy(failure))
+    """Return the verdict after a failed poll. Use the remedy of the failure, unless the agent is just unresponsive."""
+    if failure is None or poll_reason(failure) is VerdictReason.POLL_ERROR:
+        return Verdict(question, VerdictReason.POLL_ERROR, message, failure_remedy(failure))
     registration = snapshot.agent.registration
     if registration is None or not _was_never_reached(snapshot):
-        return Verdict(question, reason, message)
+        return Verdict(question, VerdictReason.UNRESPONSIVE, message)
     if registration.is_given_up:
-        return Verdict(question, reason, f"{message} The servers report the agent as {registration.status}.")
-    return Verdict(question, reason, message, _NEVER_REACHED)
+        message += f" The servers report the agent as {registration.status}."
+        return Verdict(question, VerdictReason.UNRESPONSIVE, message)
+    return Verdict(question, VerdictReason.UNRESPONSIVE, message, _NEVER_REACHED)
 
 
-_NEVER_REACHED = (
-    "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
-    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
-    "list its address under agents in --config.file."
-)
-
-
-def _doubt(snapshot: Snapshot, failures: int, thresholds: Thresholds) -> str:
-    """Return why a live agent may not be responding; an empty text if the agent is responding."""
+def _describe_doubt(snapshot: Snapshot, recent_failures: int, thresholds: Thresholds) -> str:
+    """Return why an agent that counts as live may not be responding, or an empty text if it is responding."""
+    if recent_failures:
+        return f"{_describe_silence(snapshot)}; below the failure threshold of {thresholds.failure_threshold}."
     failure = snapshot[HEALTH].failure
-    if failures:
-        return f"{_no_response(snapshot)}; below the failure threshold of {thresholds.failure_threshold}."
-    if failure and failure.reason is FailureReason.OTHER_AGENT:
+    if failure is None:
+        return ""
+    if failure.reason is FailureReason.OTHER_AGENT:
         return "Another agent answers at the agent's address, so nothing is known of the agent."
     if is_answered_by_another(snapshot):
         return f"{ANSWERED_BY_ANOTHER}{in_brackets(failure)}."
-    if failure and failure.reason in _TLS_REASONS and not failure.has_partial_response:
+    if failure.reason in _TLS_REASONS and not failure.has_partial_response:
         return f"Something responds with TLS at the agent's address, probably the agent{in_brackets(failure)}."
-    if failure and failure.is_inconclusive:
+    if failure.is_inconclusive:
         # Such a failure, for example in name resolution, says nothing about the agent.
         return f"The last poll was inconclusive{in_brackets(failure)}; the agent counts as live."
     return ""
 
 
-_TLS_REASONS = (FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED)
-
-ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
-
-
 def is_answered_by_another(snapshot: Snapshot) -> bool:
-    """Return whether the newest poll of ``health`` was answered, but not by Nomad."""
-    health = snapshot[HEALTH]
-    if health.failure is None or not health.failure.is_foreign:
+    """Return whether the newest poll of ``health`` was answered by a service other than Nomad."""
+    failure = snapshot[HEALTH].failure
+    if failure is None or not failure.is_foreign:
         return False
-    # Only Nomad responds on its socket. Before 0.7, it has no health endpoint, but responds to others.
-    is_old = health.answered is None and any(
-        state.last and (state.failure is None or state.failure.proves_life) for state in snapshot.states.values()
-    )
-    return snapshot.agent.address.scheme != "unix" and not is_old
+    if snapshot.agent.address.scheme == "unix":  # Only Nomad responds on its own socket.
+        return False
+    return not _lacks_health_endpoint(snapshot)
 
 
-def _no_response(snapshot: Snapshot) -> str:
-    failures, failure = snapshot.consecutive_failures, snapshot[HEALTH].failure
+def _lacks_health_endpoint(snapshot: Snapshot) -> bool:
+    """Return whether Nomad responds to other polls but has never answered ``health``, as versions before 0.7 do."""
+    if snapshot[HEALTH].answered is not None:
+        return False
+    polled_states = [state for state in snapshot.states.values() if state.last]
+    return any(state.failure is None or state.failure.proves_life for state in polled_states)
+
+
+def _describe_silence(snapshot: Snapshot) -> str:
+    """Return the beginning of a sentence that says how many polls had no response."""
+    failures = snapshot.consecutive_failures
     polls = "poll" if failures == 1 else f"{failures} polls"
+    failure = snapshot[HEALTH].failure
     if failure and not failure.counts_against_life:
         return f"No response to the last {polls} before an inconclusive one{in_brackets(failure)}"
     return f"No response to the last {polls}{in_brackets(failure)}"

@@ -1,10 +1,10 @@
-"""The ready verdict: whether the agent can do its work."""
+"""The ready verdict: whether the agent can do its work.
 
-# An agent may be not ready during an election.
+Unlike the live verdict, this verdict depends on the cluster. For example, a server is not ready during an election.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import cache, partial
 
 from nomad_exporter.agents.attribution import OTHER_AGENT
@@ -24,7 +24,7 @@ HEALTH_MESSAGES = {
     Role.SERVER: (("leader", VerdictReason.NO_LEADER),),
     Role.CLIENT: (("no known servers", VerdictReason.SERVERS_UNREACHABLE),),
 }
-"""The reasons for phrases in Nomad's messages about an unhealthy role, in lower case."""
+"""For each role, the lower-case phrases in Nomad's message about a failed health check, and the reasons they mean."""
 
 NOT_STORING = (
     "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. Stop no "
@@ -43,7 +43,7 @@ _SHOWN_BY_SELF = {
     Role.SERVER: (VerdictReason.NOT_YET_VOTER, VerdictReason.LEADER_CONTACT_LOST, VerdictReason.RAFT_APPLY_LAG),
     Role.CLIENT: (VerdictReason.NOT_REGISTERED, VerdictReason.SERVERS_UNREACHABLE),
 }
-"""The problems of each role that Nomad's own health check does not show."""
+"""The problems of each role that only ``self`` shows, and that Nomad's own health check misses."""
 
 _HEARTBEAT_TTL = "client.heartbeat_ttl"
 
@@ -51,204 +51,251 @@ _not_ready = partial(Verdict, Question.READY)
 
 
 def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
-    """Return whether the agent can do its work in each of its roles; the first problem decides.
+    """Return whether the agent can do its work in each of its roles. The first problem decides.
 
-    A fault of the exporter is no problem of the agent: what it hides is assumed to be as before, for a limited time, or
-    as Nomad's own health check says.
+    A fault of the exporter does not make the agent unready. If the fault hides ``health``, the last answer holds for a
+    limited time. If the fault hides ``self``, Nomad's own health check decides.
     """
-    if problem := next(_problems(snapshot, now, thresholds), None):
-        return problem
-    health, agent_self = snapshot[HEALTH], snapshot[SELF]
+    problem = (
+        _find_health_poll_problem(snapshot, now, thresholds)
+        or find_identity_problem(Question.READY, snapshot)
+        or _find_health_problem(snapshot[HEALTH].answer)
+        or _find_self_poll_problem(snapshot, now, thresholds)
+        or _find_server_problem(snapshot, thresholds)
+        or _find_client_problem(snapshot[SELF].answer, thresholds)
+    )
+    return problem or _ready_verdict(snapshot, now, thresholds)
+
+
+def _ready_verdict(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
+    """Return the verdict about an agent without a known problem. Say what the exporter could not check."""
+    health = snapshot[HEALTH]
     if health.failure or health.age(now) > thresholds.max_health_age:
         message = f"Ready {humanize(health.age(now))} ago; no poll has succeeded since{in_brackets(health.failure)}."
         return Verdict(Question.READY, VerdictReason.OK, message)
-    if agent_self.age(now) > thresholds.max_age:
-        message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(agent_self.failure)}."
+    self_state = snapshot[SELF]
+    if self_state.age(now) > thresholds.max_age:
+        message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(self_state.failure)}."
         not_checked = tuple(reason for role in sorted(snapshot.roles) for reason in _SHOWN_BY_SELF[role])
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=not_checked)
-    if agent_self.answer and _lacks_heartbeat_ttl(agent_self.answer):
+    if self_state.answer and _lacks_heartbeat_ttl(self_state.answer):
         message = "Ready by Nomad's own health check; the client does not report its heartbeat TTL."
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=_SHOWN_BY_SELF[Role.CLIENT])
-    return _ready(snapshot.roles)
+    return _fully_ready(snapshot.roles)
 
 
 def _lacks_heartbeat_ttl(agent_self: AgentSelf) -> bool:
-    """Return whether a client leaves open if it is registered. A TTL of ``0s`` says that it is not."""
+    """Return whether a client reports no heartbeat TTL at all, so that it is not known whether it is registered.
+
+    A TTL of ``0s`` is a report: it says that the client is not registered.
+    """
     is_reported = _HEARTBEAT_TTL in agent_self.numbers or _HEARTBEAT_TTL in agent_self.null_paths
     return Role.CLIENT in agent_self.roles and not is_reported
 
 
 @cache
-def _ready(roles: frozenset[Role]) -> Verdict:
-    message = f"The {' and '.join(sorted(roles))} {'is' if len(roles) == 1 else 'are'} ready."
-    return Verdict(Question.READY, VerdictReason.OK, message)
+def _fully_ready(roles: frozenset[Role]) -> Verdict:
+    subject = " and ".join(sorted(roles))
+    verb = "is" if len(roles) == 1 else "are"
+    return Verdict(Question.READY, VerdictReason.OK, f"The {subject} {verb} ready.")
 
 
-def _problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
-    yield from _health_poll_problems(snapshot, now, thresholds)
-    yield from identity_problems(Question.READY, snapshot)
-    health, agent_self = snapshot[HEALTH].answer, snapshot[SELF].answer
-    if health:
-        yield from _health_problems(health)
-    yield from _self_poll_problems(snapshot, now, thresholds)
-    if agent_self and Role.SERVER in agent_self.roles:
-        yield from _server_problems(agent_self, thresholds, _has_reached_leader_since(snapshot))
-        yield from _replication_problems(snapshot.replication, thresholds)
-    if agent_self and Role.CLIENT in agent_self.roles:
-        yield from _client_problems(agent_self, thresholds)
+def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+    """Return a problem if ``health`` was not polled, or if its poll failed in a way that counts against the agent."""
+    state = snapshot[HEALTH]
+    if state.last is None:
+        return _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
 
-
-def _health_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
-    state, evidence = snapshot[HEALTH], snapshot[HEALTH].evidence
     failure = state.failure
+    evidence = state.evidence
     if failure and failure.is_own and evidence and now.since(evidence.ended) <= thresholds.max_age:
-        # What the exporter saw last still holds, unless another process may respond by now.
+        # The exporter is at fault, so the last poll that proved anything still holds. A good answer holds only while
+        # nothing suggests that the agent has restarted.
         if isinstance(evidence.outcome, Failure):
             failure = evidence.outcome
-        elif _is_fault_of_exporter(snapshot, failure):
-            return
-    if state.last is None:
-        yield _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
-    elif failure == OTHER_AGENT and snapshot.other_agent:
-        yield from identity_problems(Question.READY, snapshot)
-    elif failure:
-        yield failed_poll_verdict(
-            Question.READY, snapshot, failure, f"Poll of /v1/agent/health failed{in_brackets(failure)}."
-        )
-    elif state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
-        age = humanize(state.age(now))
-        yield _not_ready(VerdictReason.EXPORTER_STALLED, f"The exporter has not polled /v1/agent/health for {age}.")
+        elif _is_only_fault_of_exporter(snapshot, failure):
+            return None
+
+    if failure == OTHER_AGENT and snapshot.other_agent:
+        return find_identity_problem(Question.READY, snapshot)
+    if failure:
+        message = f"Poll of /v1/agent/health failed{in_brackets(failure)}."
+        return failed_poll_verdict(Question.READY, snapshot, failure, message)
+    if state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
+        message = f"The exporter has not polled /v1/agent/health for {humanize(state.age(now))}."
+        return _not_ready(VerdictReason.EXPORTER_STALLED, message)
+    return None
 
 
-def identity_problems(question: Question, snapshot: Snapshot) -> Iterator[Verdict]:
-    """Yield a verdict if several agents answer at the agent's address, or another one than the discovered agent."""
+def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | None:
+    """Return a problem if an agent other than the discovered one answers at the address, or several agents do."""
     agent = snapshot.agent
-    # Health has no ID, but it shows the role.
+    # An answer to health has no ID, but it shows if a client answers in place of a discovered server.
     has_other_role = agent.is_discovered and not agent.is_client and snapshot.roles == {Role.CLIENT}
     if snapshot.other_agent or has_other_role:
         message = f"Another agent than {agent.name} answers at {agent.address}."
-        yield Verdict(question, VerdictReason.SEVERAL_AGENTS, message, failure_remedy(OTHER_AGENT))
+        return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, failure_remedy(OTHER_AGENT))
     if snapshot.identity.has_several:
         ids = format_list([agent_id[:SHORT_ID] for agent_id in reversed(snapshot.identity.ids)])
         message = f"Several agents answer at the agent's address (IDs {ids})."
-        yield Verdict(question, VerdictReason.SEVERAL_AGENTS, message)
+        return Verdict(question, VerdictReason.SEVERAL_AGENTS, message)
+    return None
 
 
-def _health_problems(health: Health) -> Iterator[Verdict]:
+def _find_health_problem(health: Health | None) -> Verdict | None:
+    """Return a problem if Nomad's own health check fails for a role."""
+    if health is None:
+        return None
     for role, check in sorted(health.plain.checks.items()):
         if not check.ok:
             reason = _health_reason(health, role, check.message)
-            yield _not_ready(reason, f"The {role}'s health check fails: {check.message}.")
+            return _not_ready(reason, f"The {role}'s health check fails: {check.message}.")
+    return None
 
 
 def _health_reason(health: Health, role: Role, message: str) -> VerdictReason:
     # A server that is healthy only with ?stale does not reach its leader.
     if role is Role.SERVER and health.stale.checks[role].ok:
         return VerdictReason.LEADER_UNREACHABLE
-    phrases = HEALTH_MESSAGES[role]
-    return next((reason for phrase, reason in phrases if phrase in message.lower()), VerdictReason.UNHEALTHY)
+    for phrase, reason in HEALTH_MESSAGES[role]:
+        if phrase in message.lower():
+            return reason
+    return VerdictReason.UNHEALTHY
 
 
-def _self_poll_problems(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Iterator[Verdict]:
+def _find_self_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
+    """Return a problem if the newest answer to ``self`` is missing, too old, or from before a restart."""
     state = snapshot[SELF]
-    # With ACLs enabled, a client asks its servers to validate the token. Without a server, it hangs or returns 500.
-    lacks_server = state.failure and (state.failure.reason is FailureReason.TIMEOUT or state.failure.status == 500)
-    if lacks_server and snapshot.roles == {Role.CLIENT} and _validates_token(snapshot):
-        failed = f"The client could not validate the exporter's token{in_brackets(state.failure)}"
-        yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{failed}: it cannot reach a server.")
-    elif state.last is None:
-        yield _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
-    elif snapshot.history.refused_at:
-        yield _refused_problem(snapshot, snapshot.history.refused_at)
-    elif state.age(now) > thresholds.max_age and not (state.answer and _is_fault_of_exporter(snapshot, state.failure)):
-        since = f"for {humanize(state.age(now))}" if state.answered else "yet"
-        # Otherwise, a fault of the exporter would be no problem.
-        restart = (
-            "; the agent may have restarted since" if state.answered and state.failure and state.failure.is_own else ""
-        )
-        message = f"No valid response from /v1/agent/self {since}{in_brackets(state.failure)}{restart}."
-        yield failed_poll_verdict(Question.READY, snapshot, state.failure, message)
+    if _cannot_validate_token(snapshot):
+        message = f"The client could not validate the exporter's token{in_brackets(state.failure)}"
+        return _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{message}: it cannot reach a server.")
+    if state.last is None:
+        return _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
+    if snapshot.history.refused_at:
+        return _refused_connection_verdict(snapshot, snapshot.history.refused_at)
+    if state.age(now) <= thresholds.max_age:
+        return None
+    if state.answer and _is_only_fault_of_exporter(snapshot, state.failure):
+        return None
+
+    period = f"for {humanize(state.age(now))}" if state.answered else "yet"
+    message = f"No valid response from /v1/agent/self {period}{in_brackets(state.failure)}"
+    if state.answered and state.failure and state.failure.is_own:
+        # The exporter's own failure counts here only because the agent may have restarted, so the message says that.
+        message += "; the agent may have restarted since"
+    return failed_poll_verdict(Question.READY, snapshot, state.failure, f"{message}.")
 
 
-def _validates_token(client: Snapshot) -> bool:
-    """Return whether the exporter sends a token to a client, and nothing shows that the client has ACLs off."""
-    credentials = client.agent.credentials
+def _cannot_validate_token(snapshot: Snapshot) -> bool:
+    """Return whether the poll of ``self`` failed because a client found no server to validate the exporter's token."""
+    # With ACLs enabled, a client asks its servers to validate a token. Without a server, it hangs or returns 500.
+    state = snapshot[SELF]
+    failure = state.failure
+    if failure is None or snapshot.roles != {Role.CLIENT}:
+        return False
+    if failure.reason is not FailureReason.TIMEOUT and failure.status != 500:
+        return False
+    credentials = snapshot.agent.credentials
     has_token = credentials.token is not None or credentials.token_file is not None
-    answer = client[SELF].answer
-    return has_token and (answer is None or answer.acl_enabled is not False)
+    has_acls_disabled = state.answer is not None and state.answer.acl_enabled is False
+    return has_token and not has_acls_disabled
 
 
-def _is_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
-    """Return whether a poll failed because of the exporter, and the agent is the one that answered ``self`` before."""
+def _is_only_fault_of_exporter(snapshot: Snapshot, failure: Failure | None) -> bool:
+    """Return whether a poll failed because of the exporter, and a restart of the agent cannot explain the failure."""
     if failure is None or not failure.is_own:
         return False
-    # An agent can restart with another certificate, and a server with an empty disk rejects valid tokens until it has
-    # caught up. But a proxy that ends closes the connections to all agents.
-    return failure.reason is FailureReason.PROXY or not snapshot.history.may_have_restarted
+    if failure.reason is FailureReason.PROXY:
+        # When the exporter's proxy ends, the connections to all agents close. That is no sign of a restart.
+        return True
+    # A restart can look like a fault of the exporter. The agent may return with another certificate, and a server with
+    # an empty disk rejects valid tokens until it has caught up.
+    return not snapshot.history.may_have_restarted
 
 
-def _refused_problem(snapshot: Snapshot, refused: Instant) -> Verdict:
-    # An agent that refused a connection is down or has restarted, so its last self answer is no longer valid.
-    health, agent_self = snapshot[HEALTH].answered, snapshot[SELF]
-    if agent_self.failure and agent_self.last and agent_self.last.began.since(refused) > 0:
-        message = (
-            f"The agent restarted, and no poll of /v1/agent/self has succeeded since{in_brackets(agent_self.failure)}."
-        )
-        return failed_poll_verdict(Question.READY, snapshot, agent_self.failure, message)
-    if health and health.since(refused) > 0:
+def _refused_connection_verdict(snapshot: Snapshot, refused_at: Instant) -> Verdict:
+    """Return the verdict about an agent that has refused a connection since its newest answer to ``self``."""
+    # The agent is down or has restarted, so that answer is no longer valid.
+    self_state = snapshot[SELF]
+    if self_state.failure and self_state.last and self_state.last.began.since(refused_at) > 0:
+        cause = in_brackets(self_state.failure)
+        message = f"The agent restarted, and no poll of /v1/agent/self has succeeded since{cause}."
+        return failed_poll_verdict(Question.READY, snapshot, self_state.failure, message)
+    health_answered_at = snapshot[HEALTH].answered
+    if health_answered_at and health_answered_at.since(refused_at) > 0:
         return _not_ready(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
     message = "The agent refused a connection after its last response from /v1/agent/health."
     return _not_ready(VerdictReason.UNRESPONSIVE, message)
 
 
-def _server_problems(agent_self: AgentSelf, thresholds: Thresholds, has_reached_leader: bool) -> Iterator[Verdict]:
-    is_voter_expected = not (agent_self.member and agent_self.member.nonvoter)
-    if is_voter_expected and is_nonvoter(agent_self):
+def _find_server_problem(snapshot: Snapshot, thresholds: Thresholds) -> Verdict | None:
+    """Return a problem if the agent is a server that does not vote or does not follow its leader."""
+    agent_self = snapshot[SELF].answer
+    if agent_self is None or Role.SERVER not in agent_self.roles:
+        return None
+
+    is_configured_as_nonvoter = agent_self.member is not None and agent_self.member.nonvoter
+    if is_nonvoter(agent_self) and not is_configured_as_nonvoter:
         server = find_own_server(agent_self)
-        state = f"is a {server.suffrage} in" if server else "is not in"
-        yield _not_ready(VerdictReason.NOT_YET_VOTER, f"The server {state} its own Raft configuration.")
-    contact, limit = agent_self.numbers.get("raft.last_contact", 0.0), thresholds.max_leader_contact
+        membership = f"is a {server.suffrage} in" if server else "is not in"
+        return _not_ready(VerdictReason.NOT_YET_VOTER, f"The server {membership} its own Raft configuration.")
+
+    last_contact = agent_self.numbers.get("raft.last_contact", 0.0)
     # A healthy answer through the leader is newer evidence than an old last contact.
-    if contact > limit and not has_reached_leader:
-        message = f"The server last heard from its leader {humanize(contact)} ago (maximum {humanize(limit)})."
-        yield _not_ready(VerdictReason.LEADER_CONTACT_LOST, message)
+    if last_contact > thresholds.max_leader_contact and not _has_reached_leader_since_self(snapshot):
+        limit = humanize(thresholds.max_leader_contact)
+        message = f"The server last heard from its leader {humanize(last_contact)} ago (maximum {limit})."
+        return _not_ready(VerdictReason.LEADER_CONTACT_LOST, message)
+
     lag = apply_lag(agent_self) or 0
     if lag > thresholds.max_apply_lag:
         message = f"The server has {lag} committed entries left to apply (maximum {thresholds.max_apply_lag})."
-        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message)
+        return _not_ready(VerdictReason.RAFT_APPLY_LAG, message)
+    return _find_replication_problem(snapshot.replication, thresholds)
 
 
-def _replication_problems(replication: Replication, thresholds: Thresholds) -> Iterator[Verdict]:
+def _find_replication_problem(replication: Replication, thresholds: Thresholds) -> Verdict | None:
     if replication.lagging_answers >= thresholds.lagging_answers:
         message = "The server responds, but does not store the entries that its leader commits."
-        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
+        return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_STORING)
     if replication.is_hanging:
         message = "The server responds, but its state machine applies nothing."
-        yield _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)
+        return _not_ready(VerdictReason.RAFT_APPLY_LAG, message, NOT_APPLYING)
+    return None
 
 
-def _has_reached_leader_since(snapshot: Snapshot) -> bool:
-    """Return whether the newest health answer is newer than the newest self answer, and came through the leader."""
-    health, agent_self = snapshot[HEALTH], snapshot[SELF].answered
-    check = health.answer.plain.checks.get(Role.SERVER) if health.answer else None
-    is_newer = health.answered and agent_self and health.answered.since(agent_self) > 0
-    return bool(is_newer and check and check.ok)
+def _has_reached_leader_since_self(snapshot: Snapshot) -> bool:
+    """Return whether a server has passed its health check through the leader since its newest answer to ``self``."""
+    health = snapshot[HEALTH]
+    self_answered_at = snapshot[SELF].answered
+    if health.answer is None or health.answered is None or self_answered_at is None:
+        return False
+    check = health.answer.plain.checks.get(Role.SERVER)
+    return check is not None and check.ok and health.answered.since(self_answered_at) > 0
 
 
 def apply_lag(agent_self: AgentSelf) -> int | None:
     """Return the number of committed entries that a server has not applied yet, or None if it is not known."""
-    committed, applied = agent_self.numbers.get("raft.commit_index"), agent_self.numbers.get("raft.applied_index")
-    return None if committed is None or applied is None else max(0, int(committed - applied))
+    commit_index = agent_self.numbers.get("raft.commit_index")
+    applied_index = agent_self.numbers.get("raft.applied_index")
+    if commit_index is None or applied_index is None:
+        return None
+    return max(0, int(commit_index - applied_index))
 
 
-def _client_problems(agent_self: AgentSelf, thresholds: Thresholds) -> Iterator[Verdict]:
-    ttl = agent_self.numbers.get(_HEARTBEAT_TTL)
-    heartbeat = agent_self.numbers.get("client.last_heartbeat")
-    grace = thresholds.heartbeat_grace
+def _find_client_problem(agent_self: AgentSelf | None, thresholds: Thresholds) -> Verdict | None:
+    """Return a problem if the agent is a client that is not registered or has missed its heartbeat."""
+    if agent_self is None or Role.CLIENT not in agent_self.roles:
+        return None
     if _HEARTBEAT_TTL in agent_self.null_paths:
-        yield _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
-    # Both numbers are from one answer, and the answer's age is not added: a client sends its heartbeat as the TTL ends.
-    elif ttl is not None and heartbeat is not None and heartbeat > ttl + grace:
+        return _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
+    ttl = agent_self.numbers.get(_HEARTBEAT_TTL)
+    heartbeat_age = agent_self.numbers.get("client.last_heartbeat")
+    grace = thresholds.heartbeat_grace
+    # The age of the answer is not added to the age of the heartbeat. A client sends its next heartbeat only when the
+    # TTL ends, so the sum would make a healthy client seem late.
+    if ttl is not None and heartbeat_age is not None and heartbeat_age > ttl + grace:
         limits = f"TTL {humanize(ttl)}, grace {humanize(grace)}"
-        message = f"The client's last heartbeat was {humanize(heartbeat)} ago ({limits})."
-        yield _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)
+        message = f"The client's last heartbeat was {humanize(heartbeat_age)} ago ({limits})."
+        return _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)
+    return None

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 
 
 class Question(StrEnum):
-    """A question about an agent: the ``verdict`` label, and the last part of the path."""
+    """A question about an agent. The value is the ``verdict`` label, and the last part of the endpoint's path."""
 
     LIVE = "live"
     READY = "ready"
@@ -22,7 +22,7 @@ class Question(StrEnum):
 
 
 class VerdictReason(StrEnum):
-    """The reason of a verdict: the ``reason`` label of ``nomad_agent_verdict_reason``."""
+    """The reason of a verdict. The value is the ``reason`` label of ``nomad_agent_verdict_reason``."""
 
     OK = "ok"
     STARTING = "starting"
@@ -61,12 +61,14 @@ class ReasonRow:
     remedy: str
     _: KW_ONLY
     yes: tuple[Question, ...] = ()
-    """The questions that it answers with yes."""
+    """The questions that the reason answers with yes."""
     is_conclusive: bool = True
-    """False if too little is known to prove a fault of the agent."""
+    """Whether the reason proves a fault of the agent. False if too little is known for that."""
 
 
-_LIVE, _READY, _QUORUM = (Question.LIVE,), (Question.READY,), (Question.QUORUM,)
+_LIVE = (Question.LIVE,)
+_READY = (Question.READY,)
+_QUORUM = (Question.QUORUM,)
 _ALL = tuple(Question)
 
 VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {

@@ -10,23 +10,17 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.details import (
-    Details,
-    known_values,
-    source_ages,
-    verdict_details,
-    voter_details,
-)
+from nomad_exporter.verdicts.details import Details, source_ages, verdict_details, voter_details
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, describe_failure
 
-_BY_POLL = (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
+_FAILED_POLL_REASONS = (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
 """The reasons that a failed poll causes."""
 
 
 class CheckState(IntEnum):
-    """The result of a check, as Nagios names it; the value is the exit code."""
+    """The result of a check, as Nagios names it. The value is the exit code."""
 
     OK = 0
     WARNING = 1
@@ -40,7 +34,11 @@ SEVERITY = (CheckState.CRITICAL, CheckState.UNKNOWN, CheckState.WARNING, CheckSt
 
 def check_state(verdict: Verdict, is_proven: bool) -> CheckState:
     """Return the state that ``check`` prints for a verdict."""
-    return CheckState.OK if verdict.ok else CheckState.CRITICAL if is_proven else CheckState.UNKNOWN
+    if verdict.ok:
+        return CheckState.OK
+    if is_proven:
+        return CheckState.CRITICAL
+    return CheckState.UNKNOWN
 
 
 class Report(NamedTuple):
@@ -51,12 +49,12 @@ class Report(NamedTuple):
     verdict: Verdict
     state: CheckState
     labels: Mapping[str, str | None]
-    """What the report is about, in JSON."""
+    """The JSON keys that say which agent or cluster the report is about."""
     details: Details
     ages: Mapping[str, float] | None = None
-    """Ages in seconds, of an agent's polls."""
+    """The ages of an agent's polls in seconds; None in a report on a cluster."""
     failure: str = ""
-    """The failed poll that caused the verdict, if there is one."""
+    """The description of the failed poll that caused the verdict; empty if no failed poll did."""
 
 
 def build_report(
@@ -68,18 +66,25 @@ def build_report(
     is_proven: bool = True,
     shared: Container[str] = (),
 ) -> Report:
-    """Build the report on one agent at this instant, with ``verdict`` in place of the evaluated one.
+    """Build the report on one agent at this instant. If ``verdict`` is given, it replaces the evaluated verdict.
 
-    The report names the cluster if the agent has one of the ``shared`` names.
+    ``shared`` are the names that agents of several clusters have. The report on such an agent names its cluster.
     """
-    snapshot, verdict = evaluation.snapshot, verdict or evaluation.verdicts[Question(question)]
-    cluster, name = snapshot.agent.key
-    failure = (snapshot[HEALTH].failure or snapshot[SELF].failure) if verdict.reason in _BY_POLL else None
+    if verdict is None:
+        verdict = evaluation.verdicts[Question(question)]
+    snapshot = evaluation.snapshot
+    agent = snapshot.agent
+    labels = {"agent": agent.name}
+    if agent.name in shared:
+        labels["nomad_cluster"] = agent.cluster
+    failure = None
+    if verdict.reason in _FAILED_POLL_REASONS:
+        failure = snapshot[HEALTH].failure or snapshot[SELF].failure
     return Report(
-        unique_name((cluster, name), shared),
+        unique_name(agent.key, shared),
         verdict,
         check_state(verdict, is_proven),
-        labels={"agent": name, "nomad_cluster": cluster} if name in shared else {"agent": name},
+        labels=labels,
         details=verdict_details(evaluation, question),
         ages=source_ages(evaluation, question, now),
         failure=describe_failure(failure) if failure else "",
@@ -87,7 +92,7 @@ def build_report(
 
 
 def clusters_with_quorum(clusters: Sequence[ClusterState]) -> Sequence[ClusterState]:
-    """Return the clusters of which a quorum can be reported: those of clients alone only if there is no other."""
+    """Return the clusters that may have monitored servers. If there are none, return all clusters."""
     return [cluster for cluster in clusters if cluster.status or cluster.has_unpolled] or clusters
 
 
@@ -100,13 +105,10 @@ def build_cluster_report(
         verdict,
         check_state(verdict, is_proven),
         labels={"nomad_cluster": cluster.name, "nomad_region": cluster.region, "state": status},
-        details=known_values(voter_details(cluster.quorum)),
+        details=voter_details(cluster.quorum),
     )
 
 
 def build_gap_report(gap: Verdict) -> Report:
-    """Build the report on agents that discovery has not delivered."""
+    """Build the report on a gap in discovery: agents that should be monitored but are not known."""
     return Report("discovery", gap, check_state(gap, is_proven=False), labels={}, details={})
-
-
-# The values behind a verdict.

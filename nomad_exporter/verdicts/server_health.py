@@ -1,4 +1,4 @@
-"""What the polls of one server prove: whether it is healthy, unresponsive or lost."""
+"""What the polls of one server prove: whether the server is healthy, unresponsive or lost."""
 
 from __future__ import annotations
 
@@ -6,6 +6,26 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.verdicts.thresholds import Thresholds
+
+
+def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
+    """Return whether a server has recently reported itself healthy through its leader, and has responded since."""
+    return (
+        snapshot.reaches_leader
+        and snapshot[HEALTH].age(now) <= thresholds.max_evidence_age
+        and not _is_unresponsive_since_health(snapshot)
+    )
+
+
+def is_unresponsive(snapshot: Snapshot) -> bool:
+    """Return whether the agent itself did not respond to its newest poll, not even with an error."""
+    if snapshot.other_agent:
+        return True
+    # Not every failure counts. An unknown host name, for example, proves nothing about the agent.
+    failure = snapshot[HEALTH].failure
+    if failure and failure.counts_as_lost_voter:
+        return True
+    return _is_unresponsive_since_health(snapshot)
 
 
 def is_lost(server: Snapshot) -> bool:
@@ -17,38 +37,30 @@ def is_lost(server: Snapshot) -> bool:
     return registration is not None and registration.is_given_up and is_unresponsive(server)
 
 
-def is_unresponsive(snapshot: Snapshot) -> bool:
-    """Return whether the agent itself did not respond to its newest poll, not even with an error."""
-    if snapshot.other_agent:
-        return True
-    # A failure such as an unknown host name proves nothing about the agent.
-    failure = snapshot[HEALTH].failure
-    return bool(failure and failure.counts_as_lost_voter) or _is_unresponsive_since_health(snapshot)
-
-
-def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
-    """Return whether a server has recently reported itself healthy through its leader and has responded since."""
-    return (
-        snapshot.reaches_leader
-        and snapshot[HEALTH].age(now) <= thresholds.max_evidence_age
-        and not _is_unresponsive_since_health(snapshot)
-    )
-
-
 def is_unproven(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
-    """Return whether nothing recent is known about the health: the fault is the exporter's, not the agent's."""
+    """Return whether the exporter has failed to learn anything recent about a server's health.
+
+    That is the case if the newest poll of ``health`` failed without showing whether the server runs, or if the newest
+    answer is too old.
+    """
     if is_unresponsive(snapshot):
         return False
-    failure = snapshot[HEALTH].failure
-    return not failure.proves_life if failure else snapshot[HEALTH].age(now) > thresholds.max_evidence_age
+    health = snapshot[HEALTH]
+    if health.failure:
+        return not health.failure.proves_life
+    return health.age(now) > thresholds.max_evidence_age
 
 
 def _is_unresponsive_since_health(snapshot: Snapshot) -> bool:
-    """Return whether any later poll of the server itself was unresponsive."""
-    # Other polls prove nothing: the server forwards them to the leader, which may be the unresponsive one.
-    answered = snapshot[HEALTH].answered
-    return any(
-        state.failure.counts_as_lost_voter and state.last.began.since(answered) >= 0
-        for state in snapshot.states.values()
-        if not state.source.needs_leader and state.failure and state.last and answered
-    )
+    """Return whether the server did not respond to a poll that began after its newest answer to ``health``."""
+    answered_at = snapshot[HEALTH].answered
+    if answered_at is None:
+        return False
+    for state in snapshot.states.values():
+        # The server forwards some requests to its leader. If those fail, the leader may be the unresponsive server.
+        if state.source.needs_leader or state.last is None:
+            continue
+        failure = state.failure
+        if failure and failure.counts_as_lost_voter and state.last.began.since(answered_at) >= 0:
+            return True
+    return False

@@ -1,4 +1,4 @@
-"""The thresholds of the verdicts."""
+"""The thresholds by which the verdicts judge ages, lags and failures."""
 
 from __future__ import annotations
 
@@ -8,10 +8,8 @@ from functools import cached_property
 HEALTH_AGE_INTERVALS = 3
 """The maximum age of a health answer, in health intervals."""
 
-
 EVIDENCE_INTERVALS = 2
 """The maximum age of a health answer that proves a voter healthy, in health intervals."""
-
 
 MAX_BACKOFF = 30.0
 """The maximum backoff of the poller for an agent whose polls time out, in seconds."""
@@ -19,10 +17,12 @@ MAX_BACKOFF = 30.0
 
 @dataclass(frozen=True, kw_only=True)
 class Thresholds:
-    """The thresholds of the verdicts, nearly all of them configured. Durations are in seconds."""
+    """The thresholds of the verdicts. Nearly all of them are settings. Durations are in seconds."""
 
     health_interval: float = 5.0
+    """The time between two polls of a server's health."""
     max_age: float = 45.0
+    """How long an answer stays valid."""
     failure_threshold: int = 3
     """How many failed polls in a row make an agent not live."""
     heartbeat_grace: float = 10.0
@@ -38,7 +38,7 @@ class Thresholds:
     autopilot: bool = False
     """Whether autopilot is polled."""
     client_health_interval: float | None = None
-    """None if clients have the same ``health_interval`` as servers."""
+    """The time between two polls of a client's health; None if it is ``health_interval``."""
 
     @cached_property
     def max_health_interval(self) -> float:
@@ -47,7 +47,7 @@ class Thresholds:
 
     @cached_property
     def max_health_age(self) -> float:
-        """The maximum age of the newest health answer; an older answer means that polling has stalled."""
+        """The maximum age of the newest health answer. An older answer means that polling has stalled."""
         return HEALTH_AGE_INTERVALS * self.max_health_interval
 
     @cached_property

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Tone(StrEnum):
-    """How bad something is, the worst first: its colour and its symbol on the page."""
+    """How bad a state is, the worst first. The tone selects the colour and the symbol on the status page."""
 
     BAD = "bad"
     WARN = "warn"

@@ -1,4 +1,4 @@
-"""Verdicts, the thresholds that they are measured by, and the formatting of their messages."""
+"""Verdicts, and the formatting of durations and failed polls in their messages."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, VERDICT_REASONS,
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The answer to a question about an agent or a cluster, its reason, and a message for people."""
+    """The answer to a question about an agent or a cluster, with its reason and a message for people."""
 
     question: Question
     reason: VerdictReason
     message: str
     own_remedy: str = ""
-    """A more exact remedy than that of the reason."""
+    """A remedy for this situation; empty if the general remedy of the reason applies."""
     not_checked: tuple[VerdictReason, ...] = ()
-    """The problems that the agent may have, because the exporter could not look for them."""
+    """The problems that the exporter could not look for, so the agent may have them."""
 
     @property
     def ok(self) -> bool:
@@ -38,33 +38,47 @@ class Verdict:
         return self.own_remedy or VERDICT_REASONS[self.reason].remedy
 
     def is_proven(self, failures: Collection[Failure]) -> bool:
-        """Return whether the verdict says something about the agent, although it rests on these failed polls."""
+        """Return whether the verdict proves something about the agent, given the failed polls that it rests on."""
         if self.ok or not failures or VERDICT_REASONS[self.reason].is_conclusive:
             return True
-        # A response that is not Nomad's leaves open whether the agent lives, but shows that it cannot be used.
-        return not all(each.is_own or (self.question is Question.LIVE and each.is_foreign) for each in failures)
+        return any(self._is_evidence(failure) for failure in failures)
+
+    def _is_evidence(self, failure: Failure) -> bool:
+        """Return whether a failed poll says something about the agent, as far as this question is concerned."""
+        if failure.is_own:
+            return False
+        # A response from another service shows that the agent cannot be used, but not whether the agent is live.
+        return not (failure.is_foreign and self.question is Question.LIVE)
 
 
 def humanize(seconds: float) -> str:
     """Format a duration for a message, such as ``1.2s`` or ``1m7s``."""
-    return durations.text(round(seconds, 1 if seconds < 60 else None))
+    if seconds < 60:
+        return durations.text(round(seconds, 1))
+    return durations.text(round(seconds))
 
 
 def poll_reason(failure: Failure) -> VerdictReason:
     """Return the reason of a verdict that a failed poll caused."""
     # The response of a gateway leaves open whether the agent or the gateway is at fault.
-    is_unresponsive = failure.counts_against_life and failure.reason is not FailureReason.GATEWAY
-    return VerdictReason.UNRESPONSIVE if is_unresponsive else VerdictReason.POLL_ERROR
+    if failure.counts_against_life and failure.reason is not FailureReason.GATEWAY:
+        return VerdictReason.UNRESPONSIVE
+    return VerdictReason.POLL_ERROR
 
 
 def describe_failure(failure: Failure) -> str:
     """Describe a failed poll briefly.
 
-    The reason is included unless the agent was merely unresponsive: it is the key to the troubleshooting table.
+    Include the failure's reason, by which users find the failure in the troubleshooting table. Leave the reason out if
+    the agent was merely unresponsive.
     """
-    return failure.detail if poll_reason(failure) is VerdictReason.UNRESPONSIVE else str(failure)
+    if poll_reason(failure) is VerdictReason.UNRESPONSIVE:
+        return failure.detail
+    return str(failure)
 
 
 def in_brackets(failure: Failure | None) -> str:
-    """Describe a failed poll in brackets, after a space; return an empty text for None."""
-    return f" ({describe_failure(failure)})" if failure else ""
+    """Describe a failed poll in brackets, after a space. Return an empty text if there is no failure."""
+    if failure is None:
+        return ""
+    return f" ({describe_failure(failure)})"

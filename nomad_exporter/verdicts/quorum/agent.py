@@ -1,4 +1,4 @@
-"""The quorum verdict about any agent."""
+"""The quorum verdict about any agent: find out which server or client the agent is, and ask the matching rule."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.verdicts.live import find_missing_polls
-from nomad_exporter.verdicts.quorum.client import KnownServers, client_quorum
+from nomad_exporter.verdicts.quorum.client import KnownServers, client_verdict
 from nomad_exporter.verdicts.quorum.group import find_raft_groups
-from nomad_exporter.verdicts.quorum.server import quorum, quorum_verdict
+from nomad_exporter.verdicts.quorum.server import quorum_verdict, server_verdict
 from nomad_exporter.verdicts.quorum.state import QuorumState, build_quorum_state
 from nomad_exporter.verdicts.quorum.view import UnseenServer, View, build_unseen_server, build_view
-from nomad_exporter.verdicts.ready import identity_problems
+from nomad_exporter.verdicts.ready import find_identity_problem
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
@@ -34,11 +34,11 @@ CORRECT_ADDRESS = (
     "If the server was just replaced, ask again in a minute. Otherwise compare the agent's name and address in the "
     "configuration with nomad server members, and correct them."
 )
-"""The remedy if a listed agent has the name of one discovered server, and answers as another."""
+"""The remedy if a listed agent has the name of one discovered server, but answers as a different server."""
 
 
 class ServerQuorum(NamedTuple):
-    """The view of one server, and the quorum state of its cluster."""
+    """The view of one server, and the quorum state of its Raft group."""
 
     view: View
     quorum_state: QuorumState | None
@@ -47,45 +47,58 @@ class ServerQuorum(NamedTuple):
 def server_quorums(
     fleet: Iterable[Snapshot], agents: Collection[AgentKey], now: Instant, thresholds: Thresholds
 ) -> Mapping[AgentKey, ServerQuorum]:
-    """Return the quorum of each server in the clusters of ``agents``.
+    """Return the view and the quorum state of each server in the Raft groups of ``agents``.
 
-    A server that has never answered self is missing from the result.
+    A server without a view is missing from the result.
     """
     views = []
-    unidentified = set()
-    unseen: dict[str, list[UnseenServer]] = defaultdict(list)
+    unseen_by_cluster: dict[str, list[UnseenServer]] = defaultdict(list)
+    clusters_with_unidentified = set()
     for snapshot in fleet:
-        if view := build_view(snapshot, now, thresholds):
+        view = build_view(snapshot, now, thresholds)
+        if view:
             views.append(view)
             continue
-        if server := build_unseen_server(snapshot):
-            unseen[snapshot.agent.cluster].append(server)
+        unseen = build_unseen_server(snapshot)
+        if unseen:
+            unseen_by_cluster[snapshot.agent.cluster].append(unseen)
         if _is_unidentified(snapshot):
-            unidentified.add(snapshot.agent.cluster)
+            clusters_with_unidentified.add(snapshot.agent.cluster)
+
     quorums: dict[AgentKey, ServerQuorum] = {}
     for group in find_raft_groups(views):
         cluster = group[0].cluster
-        if any((cluster, view.agent) in agents for view in group):
-            state = build_quorum_state(group, thresholds, cluster in unidentified, unseen[cluster])
-            quorums |= {(cluster, view.agent): ServerQuorum(view, state) for view in group}
+        is_asked_about = any((cluster, view.agent) in agents for view in group)
+        if not is_asked_about:
+            continue
+        has_unidentified = cluster in clusters_with_unidentified
+        state = build_quorum_state(group, thresholds, has_unidentified, unseen_by_cluster[cluster])
+        for view in group:
+            quorums[cluster, view.agent] = ServerQuorum(view, state)
     return quorums
 
 
 def _is_unidentified(snapshot: Snapshot) -> bool:
-    """Return whether a listed agent without a view may in fact be one of the voters."""
+    """Return whether an agent without a view is listed in the configuration and may be one of the voters."""
     # This includes an agent that is configured as a client and has not confirmed that: its role may be a mistake.
     return not snapshot.agent.is_discovered and snapshot.roles != {Role.CLIENT}
 
 
-def agent_quorum(
+def agent_verdict(
     snapshot: Snapshot, server: ServerQuorum | None, known_servers: KnownServers, now: Instant, thresholds: Thresholds
 ) -> Verdict:
-    if problem := find_missing_polls(Question.QUORUM, snapshot, now, thresholds):
+    """Return whether an agent may be stopped.
+
+    ``server`` is None unless the agent is a server with a view. ``known_servers`` matters only for a client.
+    """
+    problem = find_missing_polls(Question.QUORUM, snapshot, now, thresholds)
+    if problem:
         return problem
-    if problem := next(identity_problems(Question.QUORUM, snapshot), None):
+    problem = find_identity_problem(Question.QUORUM, snapshot)
+    if problem:
         return problem
     if snapshot.roles == {Role.CLIENT}:
-        return client_quorum(snapshot, known_servers)
+        return client_verdict(snapshot, known_servers)
     if snapshot[SELF].last is None:
         return quorum_verdict(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     if snapshot.agent.is_client and Role.SERVER in snapshot.roles:
@@ -95,8 +108,8 @@ def agent_quorum(
         cause = in_brackets(snapshot[SELF].failure)
         message = f"The agent has not yet reported its cluster in /v1/agent/self{cause}."
         return quorum_verdict(VerdictReason.UNKNOWN, message)
-    meant = snapshot.agent.registration
-    if meant and not is_answer_of(meant, server.view.agent_self):
-        message = f"Do not stop: the agent is meant to be {meant.name}, but another server answers at its address."
+    expected = snapshot.agent.registration
+    if expected and not is_answer_of(expected, server.view.agent_self):
+        message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, CORRECT_ADDRESS)
-    return quorum(server.view, server.quorum_state, thresholds)
+    return server_verdict(server.view, server.quorum_state, thresholds)

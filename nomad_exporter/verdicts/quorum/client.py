@@ -1,13 +1,13 @@
-"""The quorum verdict about a client: no quorum depends on it, but its name may also be that of a server.
+"""The quorum verdict about a client. No quorum depends on a client, but a server may have the same name.
 
-A server and a client on one machine both have the machine's name. Whoever asks about that name before a restart must
-not get the yes of the client.
+A server and a client on one machine both have the machine's name. A user who asks about that name before restarting the
+server must not get the client's "safe to stop".
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from nomad_exporter.agents.snapshot import Snapshot
@@ -28,8 +28,8 @@ class KnownServers:
     """The names in gossip, such as ``s1.global``."""
     unnamed_voters: Mapping[str, list[str]] = field(default_factory=dict)
     """The addresses of the voters whose names are not known, by region."""
-    is_blind: bool = False
-    """Whether servers are monitored, but none of them has told any name."""
+    has_no_names: bool = False
+    """Whether servers are monitored, but none of them has reported any name."""
 
 
 NO_KNOWN_SERVERS = KnownServers()
@@ -46,31 +46,48 @@ def find_known_servers(fleet: Iterable[Snapshot]) -> Mapping[str, KnownServers]:
 
 def _known_servers(servers: Sequence[Snapshot]) -> KnownServers:
     names: set[str] = set()
-    named: set[ServerKey] = set()
-    voters: dict[ServerKey, tuple[str, str]] = {}
+    keys_with_name: set[ServerKey] = set()
     for snapshot in servers:
-        if registration := snapshot.agent.registration:
+        registration = snapshot.agent.registration
+        if registration:
             names.add(registration.name)
-            named.update(registration.server_keys)
+            keys_with_name.update(registration.server_keys)
         for member in _reported_members(snapshot):
             names.add(member.name)
-            named.update(member_keys(member))
-    # The last answer of a dead server may have voters that were removed long ago.
-    responding = [snapshot for snapshot in servers if snapshot.server_answer and not is_unresponsive(snapshot)]
-    for snapshot in responding or servers:
-        if answer := snapshot.server_answer:
-            voters |= {server_key(voter): (answer.region, voter.address) for voter in answer.voters}
-    unnamed: dict[str, list[str]] = {}
-    for region, address in sorted(voters[key] for key in voters.keys() - named):
-        unnamed.setdefault(region, []).append(address)
+            keys_with_name.update(member_keys(member))
     has_server = any(Role.SERVER in snapshot.known_roles for snapshot in servers)
-    return KnownServers(frozenset(names), unnamed, is_blind=has_server and not names)
+    return KnownServers(
+        gossip_names=frozenset(names),
+        unnamed_voters=_unnamed_voters(servers, keys_with_name),
+        has_no_names=has_server and not names,
+    )
+
+
+def _unnamed_voters(servers: Sequence[Snapshot], keys_with_name: Container[ServerKey]) -> Mapping[str, list[str]]:
+    """Return the sorted addresses of the voters whose names are not known, by region."""
+    # Prefer servers that respond. The last answer of a dead server may have voters that were removed long ago.
+    responding = [snapshot for snapshot in servers if snapshot.server_answer and not is_unresponsive(snapshot)]
+    locations: dict[ServerKey, tuple[str, str]] = {}
+    for snapshot in responding or servers:
+        answer = snapshot.server_answer
+        if answer is None:
+            continue
+        for voter in answer.voters:
+            key = server_key(voter)
+            if key not in keys_with_name:
+                locations[key] = (answer.region, voter.address)
+    addresses_by_region: dict[str, list[str]] = {}
+    for region, address in sorted(locations.values()):
+        addresses_by_region.setdefault(region, []).append(address)
+    return addresses_by_region
 
 
 def _reported_members(snapshot: Snapshot) -> list[Member]:
     """Return the members in the newest gossip of a server, and the server itself."""
+    members: list[Member] = []
     gossip = snapshot[MEMBERS].answer
-    members = list(gossip.members) if gossip else []
+    if gossip:
+        members.extend(gossip.members)
     answer = snapshot.server_answer
     if answer and answer.member:
         members.append(answer.member)
@@ -94,35 +111,42 @@ _IDENTIFY_THE_VOTERS = (
 )
 
 
-def client_quorum(client: Snapshot, servers: KnownServers) -> Verdict:
-    """Return whether a client may be stopped: yes, unless its name is or may be that of a server of its region."""
+def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
+    """Return whether a client may be stopped: yes, unless a server of its region has or may have the same name."""
     name = client.agent.name
-    region = client.known_region
     if _has_server_name(client, servers):
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, _ASK_ABOUT_THE_SERVER)
-    unnamed = [
-        address for of, addresses in servers.unnamed_voters.items() if region in ("", of) for address in addresses
-    ]
+    unnamed = _unnamed_voters_near(client, servers)
     if unnamed:
         message = (
             f"Do not stop: a client answers under the name {name}, but a voter whose name is not known may have this "
             f"name, too ({format_list(unnamed)})."
         )
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, _IDENTIFY_THE_VOTERS)
-    if servers.is_blind:
+    if servers.has_no_names:
         message = f"Do not stop: a client answers under the name {name}, but the names of the servers are not known."
         return quorum_verdict(VerdictReason.UNKNOWN, message)
     return _NOT_A_VOTER
 
 
+def _unnamed_voters_near(client: Snapshot, servers: KnownServers) -> list[str]:
+    """Return the addresses of the unnamed voters in the client's region, or in all regions if that is not known."""
+    if client.known_region:
+        return servers.unnamed_voters.get(client.known_region, [])
+    return [address for addresses in servers.unnamed_voters.values() for address in addresses]
+
+
 def _has_server_name(client: Snapshot, servers: KnownServers) -> bool:
+    """Return whether a known server has the name under which ``client`` is monitored."""
     name = client.agent.name
     registration = client.agent.registration
     if registration and registration.role is Role.SERVER:
         return True
     if name in servers.gossip_names:
         return True
-    if region := client.known_region:
+    # In gossip, a server's name is followed by its region, as in "s1.global".
+    region = client.known_region
+    if region:
         return f"{name}.{region}" in servers.gossip_names
-    return any(known.startswith(f"{name}.") for known in servers.gossip_names)
+    return any(gossip_name.startswith(f"{name}.") for gossip_name in servers.gossip_names)

@@ -1,4 +1,4 @@
-"""The arithmetic of a quorum."""
+"""The arithmetic of a quorum: which evidence makes a voter count, and whether enough voters remain after a stop."""
 
 from __future__ import annotations
 
@@ -11,27 +11,31 @@ class EvidenceSource(StrEnum):
     """A source of evidence about the health of a voter."""
 
     GOSSIP = "gossip"
-    """The members that healthy servers report. Slow: a failure is detected after about 30 seconds."""
+    """The members that healthy servers report. Gossip needs about 30 seconds to detect a failure."""
     DIRECT = "direct"
-    """The exporter's own polls of the voter, if the voter is monitored. Immediate."""
+    """The exporter's own polls of the voter, if the voter is monitored. The next poll detects a failure."""
     AUTOPILOT = "autopilot"
     """The leader's autopilot health, if the exporter polls it."""
 
 
+_STRENGTH = {EvidenceSource.GOSSIP: 1, EvidenceSource.AUTOPILOT: 2, EvidenceSource.DIRECT: 3}
+
 Evidence = Mapping[EvidenceSource, bool | None]
-"""The evidence about one voter, by expected source: healthy, unhealthy, or None if the source has no answer."""
+"""What each source says about one voter: True for healthy, False for unhealthy, None if the source has no answer.
+
+Only the sources that are expected to know the voter are keys.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class VoterCount:
-    """The number of voters in a cluster: all, proven ``healthy``, and ``unknown``.
-
-    An unknown voter is neither proven healthy nor reported unhealthy.
-    """
+    """The numbers of voters in a Raft configuration."""
 
     total: int
     healthy: int
+    """The voters that are proven healthy."""
     unknown: int = 0
+    """The voters that are neither proven healthy nor reported unhealthy."""
 
     @property
     def quorum_size(self) -> int:
@@ -52,11 +56,11 @@ def quorum_size(voters: int) -> int:
 def is_proven_healthy(evidence: Evidence, trust_gossip: bool = False) -> bool:
     """Return whether a voter is proven healthy.
 
-    Every expected source must report it healthy. Gossip must be one of the sources, but is not sufficient
-    alone unless ``trust_gossip`` is set.
+    Every expected source must report the voter healthy, and gossip must be one of the sources. Gossip alone is enough
+    only if ``trust_gossip`` is set.
     """
-    sufficient = trust_gossip or len(evidence) > 1
-    return sufficient and EvidenceSource.GOSSIP in evidence and all(evidence.values())
+    has_enough_sources = trust_gossip or len(evidence) > 1
+    return has_enough_sources and EvidenceSource.GOSSIP in evidence and all(evidence.values())
 
 
 def is_unhealthy(evidence: Evidence) -> bool:
@@ -65,24 +69,36 @@ def is_unhealthy(evidence: Evidence) -> bool:
 
 
 def count_voters(all_evidence: Collection[Evidence], trust_gossip: bool = False) -> VoterCount:
-    """Count the voters of a cluster, given the evidence about each voter in any order."""
-    healthy = sum(is_proven_healthy(evidence, trust_gossip) for evidence in all_evidence)
-    unhealthy = sum(is_unhealthy(evidence) for evidence in all_evidence)
-    return VoterCount(len(all_evidence), healthy, len(all_evidence) - healthy - unhealthy)
+    """Count the voters of a Raft configuration, given the evidence about each voter in any order."""
+    healthy = 0
+    unknown = 0
+    for evidence in all_evidence:
+        if is_proven_healthy(evidence, trust_gossip):
+            healthy += 1
+        elif not is_unhealthy(evidence):
+            unknown += 1
+    return VoterCount(len(all_evidence), healthy, unknown)
 
 
 def is_safe(healthy: int, quorum_size: int, is_healthy_voter: bool) -> bool:
-    """Return whether a majority remains after a server stops."""
-    return healthy - is_healthy_voter >= quorum_size
+    """Return whether a majority remains after a server stops.
+
+    ``is_healthy_voter`` says whether that server is one of the ``healthy`` voters.
+    """
+    remaining = healthy - 1 if is_healthy_voter else healthy
+    return remaining >= quorum_size
 
 
 def basis(all_evidence: Collection[Evidence], trust_gossip: bool = False) -> EvidenceSource | None:
     """Return the weakest source that a healthy voter depends on, or None if no voter is healthy.
 
-    A voter depends on its strongest source. Direct evidence is stronger than autopilot, and autopilot than gossip.
+    A voter depends on its strongest source. Direct evidence is the strongest, followed by autopilot and then gossip.
     """
-    strongest = (max(evidence, key=_STRENGTH) for evidence in all_evidence if is_proven_healthy(evidence, trust_gossip))
-    return min(strongest, key=_STRENGTH, default=None)
+    strongest_sources = [
+        max(evidence, key=_strength) for evidence in all_evidence if is_proven_healthy(evidence, trust_gossip)
+    ]
+    return min(strongest_sources, key=_strength, default=None)
 
 
-_STRENGTH = (EvidenceSource.GOSSIP, EvidenceSource.AUTOPILOT, EvidenceSource.DIRECT).index
+def _strength(source: EvidenceSource) -> int:
+    return _STRENGTH[source]

@@ -1,4 +1,8 @@
-"""The evidence about each voter: from gossip, from the voter's own polls and from autopilot."""
+"""The evidence about each voter: whether the voter is healthy, why it is lost, or why that is unknown.
+
+Many functions here have three results: True for proven healthy, False for proven unhealthy, and None for not known.
+``leader`` is always the fresh view of the group's leader. It is None if the leader is not monitored or not known.
+"""
 
 from __future__ import annotations
 
@@ -6,22 +10,10 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum
 
 from nomad_exporter.nomad.models import RaftServer, server_key
-from nomad_exporter.verdicts.quorum.count import (
-    Evidence,
-    EvidenceSource,
-    quorum_size,
-)
-from nomad_exporter.verdicts.quorum.index import (
-    Index,
-)
-from nomad_exporter.verdicts.quorum.view import View, keeps_up
+from nomad_exporter.verdicts.quorum.count import Evidence, EvidenceSource, quorum_size
+from nomad_exporter.verdicts.quorum.lookup import ServerLookup
+from nomad_exporter.verdicts.quorum.view import View
 from nomad_exporter.verdicts.thresholds import Thresholds
-
-# Servers are assumed not to lie about their Raft state.
-
-
-# Collecting the evidence from the views of a cluster.
-
 
 MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
     EvidenceSource.GOSSIP: "no server reports its members",
@@ -30,9 +22,12 @@ MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
 }
 """Why a voter is unknown, by the source that has no answer."""
 
+NO_RESPONSE_YET = "no response, although gossip reports no failure"
+"""Why a discovered server is unknown if it has never answered. It may have just died, or it may listen elsewhere."""
+
 
 class Loss(StrEnum):
-    """Why a voter is lost for the quorum; the value completes a message such as "s2 is …"."""
+    """Why a voter is lost, which means that it acknowledges no entry. The value completes a message: "s2 is …"."""
 
     UNRESPONSIVE = "not responding"
     FORGOTTEN = "not in gossip any more"
@@ -41,99 +36,161 @@ class Loss(StrEnum):
 
 
 def collect_evidence(
-    voter: RaftServer,
-    authoritative: View,
-    leading: View | None,
-    index: Index,
-    thresholds: Thresholds,
+    voter: RaftServer, authoritative: View, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
 ) -> Evidence:
-    """Return the evidence about a voter; ``leading`` is the view of the leader, None if it is not monitored."""
-    is_alive = None if index.alive is None else server_key(voter) in index.alive
-    evidence: dict[EvidenceSource, bool | None] = {EvidenceSource.GOSSIP: is_alive}
-    monitored = index.views_at_address_of(voter)
-    if monitored:
-        evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, authoritative, leading, monitored, thresholds)
-    elif unseen := index.unseen_server(voter):
-        evidence[EvidenceSource.DIRECT] = False if unseen.is_lost else None
-    elif index.has_unidentified:
+    """Return what each source that should know a ``voter`` of the ``authoritative`` view says about the voter."""
+    evidence = {EvidenceSource.GOSSIP: _gossip_evidence(voter, lookup)}
+
+    views = lookup.views_at_address_of(voter)
+    unseen = lookup.unseen_server(voter)
+    if views:
+        evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, views, authoritative, leader, thresholds)
+    elif unseen and unseen.is_lost:
+        evidence[EvidenceSource.DIRECT] = False
+    elif unseen or lookup.has_unidentified:
+        # The voter is or may be a monitored agent, so the polls of that agent must confirm it.
         evidence[EvidenceSource.DIRECT] = None
-    # The exporter's own polls prove more, if they include the leader's. Only a warning of autopilot counts beside them.
-    if thresholds.autopilot and (voter.id in index.warned or not (monitored and leading)):
-        evidence[EvidenceSource.AUTOPILOT] = _autopilot_evidence(voter, index)
+
+    # If the exporter polls both the voter and its leader, these polls prove more than autopilot does. Then autopilot
+    # counts only when it calls the voter unhealthy.
+    is_polled_with_leader = bool(views and leader)
+    if thresholds.autopilot and (not is_polled_with_leader or voter.id in lookup.autopilot_unhealthy):
+        evidence[EvidenceSource.AUTOPILOT] = _autopilot_evidence(voter, lookup)
     return evidence
 
 
-def _direct_evidence(
-    voter: RaftServer, authoritative: View, leading: View | None, monitored: Sequence[View], thresholds: Thresholds
-) -> bool | None:
-    """Return whether every view at the voter's address proves it healthy; None if nothing speaks against it."""
-    missing = [view for view in monitored if not view.confirms(voter, authoritative)]
-    if missing:
-        return None if all(view.is_unproven for view in missing) else False
-    proofs = {keeps_up(view, leading, thresholds) for view in monitored}
-    return False if False in proofs else None if None in proofs else True
-
-
-def _autopilot_evidence(voter: RaftServer, index: Index) -> bool | None:
-    """Return whether each autopilot answer from a healthy server has the voter healthy; None if that proves nothing."""
-    if index.confirmed is None:
+def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
+    """Return whether the voter is alive in the gossip of every witness, or None if no witness reports its members."""
+    if lookup.alive_for_all is None:
         return None
-    if voter.id not in index.confirmed:
+    return server_key(voter) in lookup.alive_for_all
+
+
+def _direct_evidence(
+    voter: RaftServer, views: Sequence[View], authoritative: View, leader: View | None, thresholds: Thresholds
+) -> bool | None:
+    """Return whether all ``views`` at the voter's address prove that the voter is healthy and keeps up."""
+    unconfirming = [view for view in views if not view.confirms(voter, authoritative)]
+    if any(not view.is_unproven for view in unconfirming):
         return False
-    return None if voter.id in index.repeated else True
+    if unconfirming:
+        return None
+    results = {_keeps_up(view, leader, thresholds) for view in views}
+    if False in results:
+        return False
+    if None in results:
+        return None
+    return True
+
+
+def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool | None:
+    """Return whether a server stores and applies what its leader commits, or None if that is not known."""
+    own_log = server.replication
+    if own_log is None:
+        return None
+    leader_log = leader.replication if leader else None
+
+    # Proofs of a fault come first.
+    if own_log.is_hanging or own_log.lagging_answers >= thresholds.lagging_answers:
+        return False
+    if leader_log and own_log.lacks_entries_of(leader_log):
+        return False
+
+    # A suspicion of a fault is enough to keep the server from counting.
+    if own_log.may_hang or own_log.lagging_answers:
+        return None
+    if leader_log and own_log.may_have_delayed(leader_log):
+        return None
+
+    if own_log.is_compared or server is leader:
+        return True
+    if leader_log is None:
+        # There is no log to compare with. So autopilot must vouch for the server, unless gossip alone is trusted.
+        return True if thresholds.autopilot or thresholds.trust_gossip else None
+    # The server answered right after the exporter's start, or during an election. If the server has fewer entries than
+    # its leader, it may be behind, or the leader may only be busy.
+    return True if own_log.has_stored(leader_log) else None
+
+
+def _autopilot_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
+    """Return whether every autopilot answer calls the voter healthy, or None if the answers are missing or outdated."""
+    if lookup.autopilot_healthy is None:
+        return None
+    if voter.id not in lookup.autopilot_healthy:
+        return False
+    if voter.id in lookup.autopilot_outdated:
+        return None
+    return True
 
 
 def find_lost(
-    authoritative: View, leading: View | None, index: Index, thresholds: Thresholds
+    authoritative: View, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
 ) -> Mapping[RaftServer, Loss]:
-    """Return the voters that are lost to the exporter, or if they are not monitored, to all healthy servers."""
-    views = {voter: index.views_of(voter) for voter in authoritative.voters}
-    polled = {voter: loss for voter, own in views.items() if own and (loss := _find_loss(own, leading, thresholds))}
-    for voter in views:
-        unseen = index.unseen_server(voter)
-        if unseen and unseen.is_lost:
-            polled[voter] = Loss.UNRESPONSIVE
-    in_gossip = {
-        voter: loss
-        for voter, own in views.items()
-        if not own and (loss := _find_loss_in_gossip(voter, index, is_new=authoritative.stable_since is None))
-    }
-    # Gossip counts only if it leaves a quorum: it comes from a server that reaches its leader, so otherwise it is old.
-    lost = {**polled, **in_gossip}
-    return lost if len(views) - len(lost) >= quorum_size(len(views)) else polled
+    """Return the voters of the ``authoritative`` view that acknowledge no entry, each with the cause.
+
+    A voter that has a view is judged by the exporter's polls. Any other voter is also judged by gossip.
+    """
+    lost_by_polls = {}
+    lost_in_gossip = {}
+    may_be_new = authoritative.stable_since is None
+    for voter in authoritative.voters:
+        polled_loss = _find_loss_by_polls(voter, leader, lookup, thresholds)
+        if polled_loss:
+            lost_by_polls[voter] = polled_loss
+        gossip_loss = _find_loss_in_gossip(voter, lookup, may_be_new)
+        if gossip_loss:
+            lost_in_gossip[voter] = gossip_loss
+
+    lost = lost_by_polls | lost_in_gossip
+    total = len(set(authoritative.voters))
+    if total - len(lost) < quorum_size(total):
+        # The gossip comes from servers that reach their leader, so a quorum exists. Gossip that denies this is old.
+        return lost_by_polls
+    return lost
 
 
-def _find_loss_in_gossip(voter: RaftServer, index: Index, *, is_new: bool) -> Loss | None:
-    """Return why a voter is lost to all healthy servers, None if it is not; ``is_new`` is whether it may be new."""
-    key = server_key(voter)
-    if index.alive is None or key in index.alive_for_some:
-        return None
-    return Loss.UNRESPONSIVE if is_new or key in index.present_for_some else Loss.FORGOTTEN
-
-
-def _find_loss(views: Sequence[View], leading: View | None, thresholds: Thresholds) -> Loss | None:
-    """Return why a voter with these views is lost; None if it is not."""
+def _find_loss_by_polls(
+    voter: RaftServer, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
+) -> Loss | None:
+    """Return why the exporter's polls show that a voter is lost, or None if they do not."""
+    views = lookup.views_of(voter)
+    if not views:
+        unseen = lookup.unseen_server(voter)
+        return Loss.UNRESPONSIVE if unseen and unseen.is_lost else None
     if all(view.is_unresponsive for view in views):
         return Loss.UNRESPONSIVE
-    known = [view.replication for view in views if view.replication]
-    if any(replication.is_hanging for replication in known):
+    if any(view.replication and view.replication.is_hanging for view in views):
         return Loss.HANGING
-    return Loss.LAGGING if any(keeps_up(view, leading, thresholds) is False for view in views) else None
+    if any(_keeps_up(view, leader, thresholds) is False for view in views):
+        return Loss.LAGGING
+    return None
 
 
-NO_RESPONSE_YET = "no response, although gossip reports no failure"
-"""Why a discovered server is unknown that has never answered: it may have just died, or listen elsewhere."""
+def _find_loss_in_gossip(voter: RaftServer, lookup: ServerLookup, may_be_new: bool) -> Loss | None:
+    """Return why a voter without a view is lost to all witnesses, or None if it is not.
+
+    ``may_be_new`` says that the Raft configuration has just changed, so gossip may not have reported the voter yet.
+    """
+    key = server_key(voter)
+    has_gossip = lookup.alive_for_all is not None
+    if lookup.views_of(voter) or not has_gossip or key in lookup.alive_for_some:
+        return None
+    if may_be_new or key in lookup.present_for_some:
+        return Loss.UNRESPONSIVE
+    return Loss.FORGOTTEN
 
 
-def find_doubt(voter: RaftServer, evidence: Evidence, index: Index) -> str:
-    """Return why a voter is unknown, for a message."""
-    unseen = index.unseen_server(voter)
+def find_doubt(voter: RaftServer, evidence: Evidence, lookup: ServerLookup) -> str:
+    """Return why a voter is neither proven healthy nor reported unhealthy, as a part of a message."""
+    unseen = lookup.unseen_server(voter)
     if unseen and unseen.is_unresponsive:
         return NO_RESPONSE_YET
-    known = [view.replication for view in index.views_of(voter) if view.replication]
-    if any(replication.may_hang for replication in known):
+    replications = [view.replication for view in lookup.views_of(voter) if view.replication]
+    if any(replication.may_hang for replication in replications):
         return "its state machine may hang"
-    if any(replication.lagging_answers for replication in known):
+    if any(replication.lagging_answers for replication in replications):
         return "it seems to store no new entries"
-    missing = sorted(source for source, healthy in evidence.items() if healthy is None)
-    return ", ".join(MISSING_EVIDENCE[source] for source in missing) or "gossip is the only evidence"
+    silent_sources = sorted(source for source, is_healthy in evidence.items() if is_healthy is None)
+    if silent_sources:
+        return ", ".join(MISSING_EVIDENCE[source] for source in silent_sources)
+    return "gossip is the only evidence"

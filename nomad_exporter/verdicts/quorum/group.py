@@ -1,89 +1,96 @@
-"""Raft groups: which views belong together, and which view to believe."""
+"""Raft groups: which views belong together, and which view of a group to believe."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
+from nomad_exporter.nomad.stats import Number
 from nomad_exporter.verdicts.quorum.view import View
 
 RaftGroup = tuple[View, ...]
-"""The views of the monitored servers of one cluster."""
-
+"""The views of the monitored servers that replicate one Raft log."""
 
 MAX_CONFIGURATIONS = 4
-"""How many sets of voters healthy servers may report at a time; two or three while a cluster changes its voters."""
+"""How many different sets of voters healthy servers may report at a time. A change of voters explains two or three."""
 
 
 def find_raft_groups(views: Iterable[View]) -> list[RaftGroup]:
-    """Group views into clusters: two views of one cluster name and region whose configurations share a voter.
+    """Divide views into Raft groups.
 
-    The views of clusters with different names are never joined, whatever they report.
+    Two views belong to one group if they have the same cluster name and region, and their Raft configurations share a
+    voter. Views with different cluster names are never joined, whatever they report.
     """
-    labelled: dict[tuple[str, str], list[View]] = defaultdict(list)
+    by_region: dict[tuple[str, str], list[View]] = defaultdict(list)
     for view in views:
-        labelled[view.cluster, view.agent_self.region].append(view)
-    return [cluster for group in labelled.values() for cluster in _group_by_voter(group)]
+        by_region[view.cluster, view.agent_self.region].append(view)
+    # The name of a region does not identify a Raft group, because most regions are named "global".
+    groups = []
+    for views_of_region in by_region.values():
+        groups.extend(_group_by_shared_voters(views_of_region))
+    return groups
 
 
-def _group_by_voter(views: Iterable[View]) -> list[RaftGroup]:
-    # The region's name does not identify a cluster: most regions are named "global".
-    ungrouped = {view.agent: view for view in views}
-    by_voter: dict[str, list[View]] = defaultdict(list)
-    for view in ungrouped.values():
+def _group_by_shared_voters(views: Sequence[View]) -> list[RaftGroup]:
+    """Return the connected components of the graph in which a shared voter connects two views."""
+    views_by_voter: dict[str, list[View]] = defaultdict(list)
+    for view in views:
         for voter in view.voters:
-            by_voter[voter.id].append(view)
-    clusters = []
-    while ungrouped:
-        first = next(iter(ungrouped.values()))
-        clusters.append(tuple(_take_connected(first, by_voter, ungrouped)))
-    return clusters
+            views_by_voter[voter.id].append(view)
+    groups = []
+    grouped_agents = set()
+    for first in views:
+        group = []
+        pending = [first]
+        while pending:
+            view = pending.pop()
+            if view.agent in grouped_agents:
+                continue
+            grouped_agents.add(view.agent)
+            group.append(view)
+            for voter in view.voters:
+                pending.extend(views_by_voter.pop(voter.id, ()))
+        if group:
+            groups.append(tuple(group))
+    return groups
 
 
-def _take_connected(first: View, by_voter: dict[str, list[View]], ungrouped: dict[str, View]) -> Iterator[View]:
-    """Remove the views connected to ``first`` by shared voters from both mappings, and yield them."""
-    pending = [first]
-    while pending:
-        view = pending.pop()
-        if ungrouped.pop(view.agent, None):
-            yield view
-            pending.extend(other for voter in view.voters for other in by_voter.pop(voter.id, ()))
+def credible_views(group: RaftGroup) -> Sequence[View]:
+    """Return the views of the servers that are voters of their own Raft configuration, or all views if none is.
 
-
-def credible_views(cluster: Sequence[View]) -> Sequence[View]:
-    """Return the views of voters of their own Raft configuration; if there is none, all views.
-
-    Anything can report a configuration, such as a client that claims to be a server.
+    Any agent can report a configuration, even a client that claims to be a server.
     """
-    # One or two servers that returned at other addresses are not in the configuration by which they know themselves.
-    return [view for view in cluster if view.is_of_voter] or cluster
+    # If one or two servers return at new addresses, their Raft configuration keeps the old addresses. Then no server
+    # finds itself among the voters.
+    return [view for view in group if view.is_voter] or group
 
 
-def authoritative_view(cluster: RaftGroup) -> View | None:
-    """Return the credible view that is most likely to be right; None if there is no view.
+def authoritative_view(group: RaftGroup) -> View | None:
+    """Return the credible view that is most likely to be right, or None if the group is empty."""
+    return max(credible_views(group), key=_authority, default=None)
 
-    Preferred, in this order: a fresh view, a healthy server, a higher term, the leader, a newer configuration, a higher
-    commit index.
+
+def other_views(group: RaftGroup, authoritative: View) -> list[View]:
+    """Return the best view for each set of voters that a healthy server reports, except for the authoritative set.
+
+    After a change of the voters, some servers still report the earlier voters until their next poll.
     """
-    return max(credible_views(cluster), key=_authority, default=None)
+    candidates = [view for view in credible_views(group) if view.is_healthy and view.is_fresh and view.voters]
+    # The views are sorted by rising authority, so the best view of each set of voters is stored last.
+    best_views = {view.voter_keys: view for view in sorted(candidates, key=_authority)}
+    best_views.pop(authoritative.voter_keys, None)
+    return list(best_views.values())
 
 
-def other_views(cluster: RaftGroup, authoritative: View) -> list[View]:
-    """Return the best view of each other set of voters that a healthy server reports.
-
-    After a change of the voters, some servers report the earlier ones until their next poll.
-    """
-    current = [view for view in credible_views(cluster) if view.is_healthy and view.is_fresh and view.voters]
-    best = {view.voter_keys: view for view in sorted(current, key=_authority)}
-    return [view for keys, view in best.items() if keys != authoritative.voter_keys]
-
-
-_INDEXES = ("raft.latest_configuration_index", "raft.commit_index")
-
-
-def _authority(view: View) -> tuple[bool, bool, float, bool, list[float], str]:
-    # Health precedes the term: an isolated server may have increased its term alone. The term precedes leadership: the
-    # leader of an older term has been replaced. The name makes the result independent of the order.
+def _authority(view: View) -> tuple[bool, bool, Number, bool, Number, Number, str]:
+    """Return the sort key by which the view that is most likely to be right is the greatest."""
     numbers = view.agent_self.numbers
-    indexes = [numbers.get(path, 0) for path in _INDEXES]
-    return view.is_fresh, view.is_healthy, view.term, view.agent_self.is_leader, indexes, view.agent
+    return (
+        view.is_fresh,
+        view.is_healthy,  # Precedes the term, because an isolated server may have increased its term alone.
+        view.term,  # Precedes leadership, because the leader of an older term has been replaced.
+        view.agent_self.is_leader,
+        numbers.get("raft.latest_configuration_index", 0),
+        numbers.get("raft.commit_index", 0),
+        view.agent,  # Makes the result independent of the order of the views.
+    )

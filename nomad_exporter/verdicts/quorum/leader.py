@@ -1,51 +1,69 @@
-"""The leader of a Raft group."""
+"""The leader of a Raft group: which voter the servers mean when they report the address of their leader."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.verdicts.quorum.group import (
-    RaftGroup,
-    credible_views,
-)
-from nomad_exporter.verdicts.quorum.index import Index
+from nomad_exporter.verdicts.quorum.group import RaftGroup, credible_views
+from nomad_exporter.verdicts.quorum.lookup import ServerLookup
 from nomad_exporter.verdicts.quorum.view import View
 
 
 @dataclass(frozen=True, slots=True)
 class Leader:
-    """The leader of a term: its name as a monitored agent or member, and its RPC address."""
+    """The leader of a term."""
 
     agent: str
+    """The name under which the leader is monitored, or its name in gossip."""
     address: str
+    """The RPC address."""
     term: Number
 
 
-def find_leader(view: View, cluster: RaftGroup) -> RaftServer | None:
-    """Return the leader that a view reports, as a voter of its Raft configuration; None if there is none."""
-    return next(_possible_leaders(view, cluster), None) if view.leader else None
-
-
-def _possible_leaders(view: View, cluster: RaftGroup) -> Iterator[RaftServer]:
-    """Yield the voters at the leader's address, those with the ID of a member there, then those that claim to lead."""
-    # The Raft configuration of one or two servers keeps the old address of a server that returned at another one.
-    yield from (voter for voter in view.voters if voter.address == view.leader)
-    voters = {voter.id: voter for voter in view.voters}
-    members = (member for each in cluster for member in each.members if member.address == view.leader)
-    yield from (voters[member.id] for member in members if member.id in voters)
-    leaders = (each for each in cluster if each.agent_self.is_leader and each.term == view.term)
-    yield from (voter for each in leaders for voter in view.voters if each.is_view_of(voter))
-
-
-def find_elected_leader(cluster: RaftGroup, index: Index) -> Leader | None:
-    """Return the leader of the newest term for which a server reports one; None if there is none, or it is dead."""
-    # A candidate that is cut off increases its term alone, and knows no leader.
-    current = [view for view in credible_views(cluster) if view.is_fresh and not view.is_unresponsive and view.leader]
-    newest = max(current, key=lambda view: (view.term, view.is_healthy, view.agent), default=None)
-    leader = find_leader(newest, cluster) if newest else None
-    if leader and any(view.is_unresponsive for view in index.views_of(leader)):
+def find_leader(view: View, group: RaftGroup) -> RaftServer | None:
+    """Return the voter that ``view`` reports as its leader, or None if the view has no leader among its voters."""
+    if not view.leader:
         return None
-    return Leader(index.name(leader), newest.leader, newest.term) if newest and leader else None
+    for voter in view.voters:
+        if voter.address == view.leader:
+            return voter
+    # If one or two servers return at new addresses, their Raft configuration keeps the old addresses.
+    return _find_leader_in_gossip(view, group) or _find_leader_by_claim(view, group)
+
+
+def _find_leader_in_gossip(view: View, group: RaftGroup) -> RaftServer | None:
+    """Return the voter with the ID of a member that gossip has at the leader's address."""
+    voters_by_id = {voter.id: voter for voter in view.voters}
+    for other in group:
+        for member in other.members:
+            if member.address == view.leader and member.id in voters_by_id:
+                return voters_by_id[member.id]
+    return None
+
+
+def _find_leader_by_claim(view: View, group: RaftGroup) -> RaftServer | None:
+    """Return the voter that claims to lead in the term of ``view``."""
+    claimants = [other for other in group if other.agent_self.is_leader and other.term == view.term]
+    for claimant in claimants:
+        for voter in view.voters:
+            if claimant.is_view_of(voter):
+                return voter
+    return None
+
+
+def find_elected_leader(group: RaftGroup, lookup: ServerLookup) -> Leader | None:
+    """Return the leader of the newest term for which a responding server reports a leader.
+
+    Return None if no such server exists, or if that leader does not respond.
+    """
+    # The highest term is not enough: a candidate that is cut off increases its term alone, and knows no leader.
+    views = [view for view in credible_views(group) if view.is_fresh and not view.is_unresponsive and view.leader]
+    if not views:
+        return None
+    newest = max(views, key=lambda view: (view.term, view.is_healthy, view.agent))
+    leader = find_leader(newest, group)
+    if leader is None or any(view.is_unresponsive for view in lookup.views_of(leader)):
+        return None
+    return Leader(lookup.name(leader), newest.leader, newest.term)

@@ -1,13 +1,14 @@
-"""The specific remedies of quorum verdicts."""
+"""The remedies of quorum verdicts that fit the situation better than the general remedy of the reason.
+
+Each function returns an empty text if the general remedy in ``VERDICT_REASONS`` applies.
+"""
 
 from __future__ import annotations
 
 import shlex
 
 from nomad_exporter.nomad.models import RaftServer
-from nomad_exporter.verdicts.quorum.count import (
-    EvidenceSource,
-)
+from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.verdicts.quorum.messages import format_names
 from nomad_exporter.verdicts.quorum.state import QuorumState
@@ -27,14 +28,17 @@ REPAIR_EACH_SERVER = (
 
 
 def evidence_remedy(state: QuorumState) -> str:
-    """Return a specific remedy for too little evidence, or an empty text if the general one applies."""
-    sources = [source for evidence in state.evidence.values() for source in evidence]
-    is_alone = sources.count(EvidenceSource.DIRECT) <= 1 and EvidenceSource.AUTOPILOT not in sources
-    return LIST_EVERY_SERVER if is_alone else silent_voters_remedy(state)
+    """Return a specific remedy for a verdict that lacks evidence, or an empty text."""
+    all_evidence = state.evidence.values()
+    monitored_voters = [evidence for evidence in all_evidence if EvidenceSource.DIRECT in evidence]
+    has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
+    if len(monitored_voters) <= 1 and not has_autopilot:
+        return LIST_EVERY_SERVER
+    return silent_voters_remedy(state)
 
 
 def silent_voters_remedy(state: QuorumState) -> str:
-    """Return the remedy for discovered voters that have never answered; an empty text if there are none."""
+    """Return the remedy for discovered voters that have never answered, or an empty text if there are none."""
     silent = [voter for voter, doubt in state.unknown.items() if doubt == NO_RESPONSE_YET]
     if not silent:
         return ""
@@ -46,7 +50,7 @@ def silent_voters_remedy(state: QuorumState) -> str:
 
 
 def shortage_remedy(state: QuorumState) -> str:
-    """Return a remedy if another one helps than to bring back voters that are down; else an empty text."""
+    """Return a specific remedy for too few healthy voters, or an empty text if starting the dead voters is enough."""
     forgotten = [voter for voter, loss in state.lost.items() if loss is Loss.FORGOTTEN]
     if forgotten:
         commands = "; ".join(f"nomad operator raft remove-peer {_peer_option(voter)}" for voter in forgotten)
@@ -61,5 +65,7 @@ def shortage_remedy(state: QuorumState) -> str:
 
 
 def _peer_option(voter: RaftServer) -> str:
-    # Below raft protocol 3, the ID is the address.
-    return shlex.quote(f"-peer-address={voter.address}" if voter.id == voter.address else f"-peer-id={voter.id}")
+    """Return the option of ``nomad operator raft remove-peer`` that selects ``voter``, quoted for a shell."""
+    if voter.id == voter.address:  # Below Raft protocol 3, the ID is the address.
+        return shlex.quote(f"-peer-address={voter.address}")
+    return shlex.quote(f"-peer-id={voter.id}")

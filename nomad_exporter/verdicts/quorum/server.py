@@ -1,13 +1,11 @@
-"""The quorum verdict about a server."""
+"""The quorum verdict about a server: whether its Raft group keeps a leader and a majority if the server is stopped."""
 
 from __future__ import annotations
 
 from functools import partial
 
-from nomad_exporter.verdicts.quorum.count import (
-    is_safe,
-)
-from nomad_exporter.verdicts.quorum.messages import describe_causes, describe_voters, format_names
+from nomad_exporter.verdicts.quorum.count import is_safe
+from nomad_exporter.verdicts.quorum.messages import describe_stall, describe_voters, format_names
 from nomad_exporter.verdicts.quorum.remedies import (
     REPAIR_EACH_SERVER,
     evidence_remedy,
@@ -22,9 +20,7 @@ from nomad_exporter.verdicts.verdict import Verdict
 
 NO_CONFIGURATION = "No server of this cluster has recently reported its Raft configuration."
 
-
 quorum_verdict = partial(Verdict, Question.QUORUM)
-
 
 _MAY_BE_STALLED = quorum_verdict(
     VerdictReason.INSUFFICIENT_EVIDENCE,
@@ -33,53 +29,40 @@ _MAY_BE_STALLED = quorum_verdict(
 )
 
 
-def quorum(server: View, state: QuorumState | None, thresholds: Thresholds) -> Verdict:
-    """Return whether ``server`` may be stopped: its cluster has a leader and enough healthy voters without it."""
+def server_verdict(server: View, state: QuorumState | None, thresholds: Thresholds) -> Verdict:
+    """Return whether ``server`` may be stopped: its group has a leader and enough healthy voters without the server."""
     if state is None:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
-    problems = (_find_server_problem(server, each, thresholds) for each in (state, *state.others))
-    problem = next(filter(None, problems), None)
-    if problem:
-        return problem
-    counts = state.would_lose(server, thresholds.trust_gossip)
-    remaining = state.count.healthy - counts
-    effect = f"{remaining} remain without this server" if counts else "this server is not a healthy voter"
+    for possible_state in (state, *state.others):
+        problem = _find_server_problem(server, possible_state, thresholds)
+        if problem:
+            return problem
+
     if _is_hanging_leader(server, state):
         effect = "this server leads and applies nothing, so the cluster takes no writes until it is stopped"
+    elif state.is_healthy_voter(server, thresholds.trust_gossip):
+        effect = f"{state.count.healthy - 1} remain without this server"
+    else:
+        effect = "this server is not a healthy voter"
     return quorum_verdict(VerdictReason.OK, f"Safe to stop: {describe_voters(state, effect)}")
 
 
 def _find_server_problem(server: View, state: QuorumState, thresholds: Thresholds) -> Verdict | None:
-    counts = state.would_lose(server, thresholds.trust_gossip)
-    effect = "stopping this server would lose quorum" if counts else "too few voters are healthy already"
-    is_cure = _is_hanging_leader(server, state)
-    problem = find_problem(state, effect, counts=counts, could_count=state.could_lose(server), is_cure=is_cure)
-    if problem or counts:
-        return problem
-    return _find_outdated_evidence(server, state)
-
-
-def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
-    """Return a no for a running voter that does not count, unless a quorum was confirmed after its trouble began.
-
-    The cause of the trouble may be the death of another voter, which only the next poll of that voter will show.
-    """
-    if server.is_dead or not any(server.is_view_of(voter) for voter in state.evidence):
-        return None
-    began = server.changed_at
-    if server.is_healthy:
-        # It may have stopped counting because of what others report, such as a new leader to compare it with.
-        began = latest([began, state.changed_at])
-    if began is None:
-        return None
-    outdated = [voter for voter, at in state.confirmed_at.items() if at is None or at.since(began) < 0]
-    if len(state.confirmed_at) - len(outdated) >= state.count.quorum_size:
-        return None
-    message = (
-        "Do not stop: this server has only just stopped counting as healthy, perhaps because another one has failed "
-        f"(not confirmed since then: {format_names(state, outdated)})."
+    """Return why ``server`` may not be stopped in this state, or None if it may be stopped."""
+    is_healthy_voter = state.is_healthy_voter(server, thresholds.trust_gossip)
+    effect = "stopping this server would lose quorum" if is_healthy_voter else "too few voters are healthy already"
+    problem = find_problem(
+        state,
+        effect,
+        is_healthy_voter=is_healthy_voter,
+        may_be_healthy_voter=state.may_be_healthy_voter(server),
+        is_hanging_leader=_is_hanging_leader(server, state),
     )
-    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, "Ask again in a few seconds.")
+    if problem:
+        return problem
+    if is_healthy_voter:
+        return None
+    return _find_outdated_evidence(server, state)
 
 
 def _is_hanging_leader(server: View, state: QuorumState) -> bool:
@@ -87,41 +70,94 @@ def _is_hanging_leader(server: View, state: QuorumState) -> bool:
 
 
 def find_problem(
-    state: QuorumState, effect: str, *, counts: bool, could_count: bool, is_cure: bool = False
+    state: QuorumState,
+    effect: str,
+    *,
+    is_healthy_voter: bool,
+    may_be_healthy_voter: bool,
+    is_hanging_leader: bool = False,
 ) -> Verdict | None:
-    """Return why a server may not be stopped; ``effect`` is what its stop would do if too few voters remain.
+    """Return why a server may not be stopped, or None if the numbers of this state permit the stop.
 
-    ``counts`` is whether the server is a healthy voter, ``could_count`` whether it could be one. ``is_cure`` is whether
-    the cluster needs the stop to get a working leader.
+    ``effect`` completes the message if too few voters would remain. The keyword arguments describe the server:
+
+    - ``is_healthy_voter``: the server is proven healthy, so its stop costs a healthy voter.
+    - ``may_be_healthy_voter``: the server is a voter that no source reports unhealthy.
+    - ``is_hanging_leader``: the group needs this stop to elect a leader that works.
     """
+    problem = _find_group_problem(state)
+    if problem:
+        return problem
+    if not is_hanging_leader:
+        problem = _find_leader_problem(state)
+        if problem:
+            return problem
+
     count = state.count
-    if state.has_conflict:
-        message = "Do not stop: healthy servers report different leaders or voters."
-        return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
-    if state.is_stalled:
-        return _stalled_problem(state)
-    if state.is_quorum_lost:
-        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state))
-    if not state.is_current:
-        return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
-    if state.hanging_leader and not is_cure:
-        leader = state.names[state.hanging_leader]
-        message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
-        remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
-        return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
-    if not state.leader and not is_cure:
-        message = describe_voters(state, "no healthy leader is known")
-        return quorum_verdict(VerdictReason.NO_LEADER, message, silent_voters_remedy(state))
-    if is_safe(count.healthy, count.quorum_size, counts):
-        return _MAY_BE_STALLED if state.may_be_stalled and not is_cure else None
-    if is_safe(count.healthy + count.unknown, count.quorum_size, could_count):
+    if is_safe(count.healthy, count.quorum_size, is_healthy_voter):
+        if state.may_be_stalled and not is_hanging_leader:
+            return _MAY_BE_STALLED
+        return None
+    # The stop is not proven safe. If it were safe with all unknown voters healthy, only evidence is missing.
+    if is_safe(count.healthy + count.unknown, count.quorum_size, may_be_healthy_voter):
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), evidence_remedy(state))
     message = f"Do not stop: {describe_voters(state, effect)}"
     return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, shortage_remedy(state))
 
 
-def _stalled_problem(state: QuorumState) -> Verdict:
-    causes = "; ".join(describe_causes(state))
-    message = "Too few voters acknowledge the leader's entries, so the cluster takes no writes"
-    message += f" ({causes})." if causes else "."
-    return quorum_verdict(VerdictReason.QUORUM_LOST, message, REPAIR_EACH_SERVER)
+def _find_group_problem(state: QuorumState) -> Verdict | None:
+    """Return a problem that forbids the stop of every server, or None."""
+    if state.has_conflict:
+        message = "Do not stop: healthy servers report different leaders or voters."
+        return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
+    if state.is_stalled:
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_stall(state), REPAIR_EACH_SERVER)
+    if state.is_quorum_lost:
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state))
+    if not state.is_current:
+        return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+    return None
+
+
+def _find_leader_problem(state: QuorumState) -> Verdict | None:
+    """Return a problem if the group has no leader that works, or None."""
+    if state.hanging_leader:
+        leader = state.names[state.hanging_leader]
+        message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
+        remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
+        return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
+    if not state.leader:
+        message = describe_voters(state, "no healthy leader is known")
+        return quorum_verdict(VerdictReason.NO_LEADER, message, silent_voters_remedy(state))
+    return None
+
+
+def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
+    """Return a problem if a running voter has stopped counting, and no majority has been confirmed healthy since.
+
+    The stop of a voter that does not count seems to cost nothing. But the voter may be in trouble only because another
+    voter has just died, and the exporter learns of that death only with the next poll of the other voter.
+    """
+    is_voter = any(server.is_view_of(voter) for voter in state.evidence)
+    if server.is_dead or not is_voter:
+        return None
+    trouble_began = server.changed_at
+    if server.is_healthy:
+        # A healthy server may have stopped counting because of what other servers report, such as a new leader.
+        trouble_began = latest([server.changed_at, state.changed_at])
+    if trouble_began is None:
+        return None
+
+    outdated_voters = [
+        voter
+        for voter, confirmed_at in state.confirmed_at.items()
+        if confirmed_at is None or confirmed_at.since(trouble_began) < 0
+    ]
+    confirmed_since = len(state.confirmed_at) - len(outdated_voters)
+    if confirmed_since >= state.count.quorum_size:
+        return None
+    message = (
+        "Do not stop: this server has only just stopped counting as healthy, perhaps because another one has failed "
+        f"(not confirmed since then: {format_names(state, outdated_voters)})."
+    )
+    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, "Ask again in a few seconds.")

@@ -1,4 +1,4 @@
-"""The quorum: the state of a cluster's voters, and whether the cluster survives without a server."""
+"""The quorum state: the voters and the leader of a Raft group, and what is known about their health."""
 
 from __future__ import annotations
 
@@ -21,20 +21,15 @@ from nomad_exporter.verdicts.quorum.count import (
     is_unhealthy,
 )
 from nomad_exporter.verdicts.quorum.evidence import Loss, collect_evidence, find_doubt, find_lost
-from nomad_exporter.verdicts.quorum.group import (
-    MAX_CONFIGURATIONS,
-    RaftGroup,
-    authoritative_view,
-    other_views,
-)
-from nomad_exporter.verdicts.quorum.index import Index, build_index
+from nomad_exporter.verdicts.quorum.group import MAX_CONFIGURATIONS, RaftGroup, authoritative_view, other_views
 from nomad_exporter.verdicts.quorum.leader import Leader, find_elected_leader, find_leader
+from nomad_exporter.verdicts.quorum.lookup import ServerLookup, build_lookup
 from nomad_exporter.verdicts.quorum.view import UnseenServer, View
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 class VoterHealth(StrEnum):
-    """The health of a voter: proven healthy, lost, or neither of them."""
+    """The health of a voter in metrics and reports: proven healthy, lost, or neither."""
 
     HEALTHY = "healthy"
     UNHEALTHY = "unhealthy"
@@ -43,25 +38,29 @@ class VoterHealth(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class QuorumState:
-    """The state of a cluster's voters, by the cluster's most authoritative view."""
+    """The state of a Raft group, judged by the Raft configuration of its authoritative view.
+
+    An *unhealthy* voter is one that any source reports unhealthy, for example during an election. A *lost* voter is
+    worse off: it acknowledges no entry. Unhealthy voters forbid a stop, but only lost voters prove a loss of quorum.
+    """
 
     count: VoterCount
     evidence: Mapping[RaftServer, Evidence]
     """The evidence about each voter."""
     is_current: bool = True
-    """Whether the view is fresh. The last known Raft configuration is kept, however old."""
+    """Whether the authoritative view is fresh. The last known Raft configuration is kept, however old."""
     names: Mapping[RaftServer, str] = field(default_factory=dict)
     """The name of each voter."""
     lost: Mapping[RaftServer, Loss] = field(default_factory=dict)
-    """The voters that acknowledge no entry."""
+    """The voters that acknowledge no entry, each with the cause."""
     unknown: Mapping[RaftServer, str] = field(default_factory=dict)
-    """The voters that are neither proven healthy nor reported unhealthy, each with what is missing."""
+    """The voters that are neither proven healthy nor reported unhealthy, each with the reason for the doubt."""
     basis: EvidenceSource | None = None
     """The weakest evidence source that a healthy voter depends on."""
     leader: str = ""
     """The name of the leader; empty if no healthy leader is known."""
     hanging_leader: RaftServer | None = None
-    """The leader, if its state machine hangs: the cluster takes no writes until this server is stopped."""
+    """The leader, if its state machine hangs. The cluster takes no writes until this server is stopped."""
     is_stalled: bool = False
     """Whether the leader has entries that too few voters acknowledge."""
     may_be_stalled: bool = False
@@ -69,28 +68,30 @@ class QuorumState:
     has_conflict: bool = False
     """Whether healthy servers contradict each other."""
     has_lasting_conflict: bool = False
-    """Whether they do so for longer than an election explains."""
+    """Whether healthy servers contradict each other in a way that an election does not explain."""
     expected: int | None = None
     """The number of servers in ``bootstrap_expect``."""
     agents: frozenset[str] = frozenset()
-    """The names of the cluster's monitored servers."""
+    """The names of the group's monitored servers."""
     elected: Leader | None = None
-    """The leader of the newest term that a server reports, healthy or not."""
+    """The leader of the newest term that a server reports. This leader may be unhealthy."""
     oldest_evidence: float | None = None
-    """The age in seconds of the oldest health answer that proves a server healthy."""
+    """The age in seconds of the oldest answer to ``health`` that proves a server healthy."""
     confirmed_at: Mapping[RaftServer, Instant | None] = field(default_factory=dict)
-    """The voters that are proven healthy, each with the arrival of the health answer that confirmed it."""
+    """The voters that are proven healthy, each with the arrival of the answer to ``health`` that confirmed it."""
     changed_at: Instant | None = None
     """When a healthy server last reported a change, such as an election."""
     others: tuple[QuorumState, ...] = ()
-    """The states by the other voters that healthy servers report. A stop must be safe by each of the states."""
+    """One more state for each other set of voters that a healthy server reports. A stop must be safe in all states."""
 
     @cached_property
     def voters_by_health(self) -> Mapping[VoterHealth, int]:
-        """The number of voters by health. A voter that is neither lost nor proven healthy is unknown."""
-        unhealthy = len(self.lost)
-        numbers = (self.count.healthy, unhealthy, self.count.total - self.count.healthy - unhealthy)
-        return dict(zip(VoterHealth, numbers, strict=True))
+        """The number of voters by health. Only lost voters count as unhealthy here."""
+        return {
+            VoterHealth.HEALTHY: self.count.healthy,
+            VoterHealth.UNHEALTHY: len(self.lost),
+            VoterHealth.UNKNOWN: self.count.total - self.count.healthy - len(self.lost),
+        }
 
     @property
     def is_quorum_lost(self) -> bool:
@@ -101,29 +102,40 @@ class QuorumState:
     def failure_tolerance(self) -> int | None:
         """The number of healthy voters that can be lost; negative if quorum is lost, None if it is not known."""
         unknown = self.voters_by_health[VoterHealth.UNKNOWN]
-        tolerance = self.count.margin + unknown if self.is_quorum_lost or not unknown else None
-        # Not every voter that acknowledges nothing shows it.
-        return min(-1, tolerance or 0) if self.is_stalled else tolerance
+        best_case = self.count.margin + unknown
+        if self.is_stalled:
+            # A stalled leader proves that quorum is lost, even if it is not clear which voters fail to acknowledge.
+            return min(best_case, -1)
+        if self.is_quorum_lost:
+            return best_case
+        if unknown:
+            return None
+        return self.count.margin
 
-    def would_lose(self, server: View, trust_gossip: bool) -> bool:
-        """Return whether stopping ``server`` costs a healthy voter; also True if its identity is unknown."""
+    def is_healthy_voter(self, server: View, trust_gossip: bool) -> bool:
+        """Return whether stopping ``server`` costs a healthy voter. Assume so if the server's identity is unknown."""
         member = server.agent_self.member
-        return member is None or any(is_proven_healthy(each, trust_gossip) for each in self._evidence_about(member))
+        if member is None:
+            return True
+        return any(is_proven_healthy(evidence, trust_gossip) for evidence in self._evidence_about(member))
 
-    def could_lose(self, server: View) -> bool:
+    def may_be_healthy_voter(self, server: View) -> bool:
         """Return whether stopping ``server`` would cost a healthy voter if all unknown voters were healthy."""
         member = server.agent_self.member
-        return member is None or any(not is_unhealthy(each) for each in self._evidence_about(member))
+        if member is None:
+            return True
+        return any(not is_unhealthy(evidence) for evidence in self._evidence_about(member))
 
     def _evidence_about(self, member: Member) -> list[Evidence]:
-        # A server may have been replaced by one with the same name, at an address that is not monitored. A user who
-        # asks about that name may be about to stop the replacement.
+        """Return the evidence about every voter that a user may mean by this member of gossip."""
+        # The server may have been replaced by a server with the same name, at an address that is not monitored. A user
+        # who asks about that name may be about to stop the replacement.
         keys = (*member_keys(member), ("name", member.name))
         return [evidence for key in keys for evidence in self._evidence_by_key.get(key, ())]
 
     @cached_property
     def _evidence_by_key(self) -> Mapping[ServerKey, Sequence[Evidence]]:
-        """The evidence by what identifies a voter among the members of gossip, and by the voter's name."""
+        """The evidence about each voter, both under the voter's key and under its name."""
         evidence_by_key: dict[ServerKey, list[Evidence]] = defaultdict(list)
         for voter, evidence in self.evidence.items():
             evidence_by_key[server_key(voter)].append(evidence)
@@ -132,27 +144,30 @@ class QuorumState:
 
 
 def build_quorum_state(
-    cluster: RaftGroup, thresholds: Thresholds, has_unidentified: bool = False, unseen: Iterable[UnseenServer] = ()
+    group: RaftGroup, thresholds: Thresholds, has_unidentified: bool = False, unseen: Iterable[UnseenServer] = ()
 ) -> QuorumState | None:
-    """Build the quorum state of a cluster; return None if no view contains a voter.
+    """Build the quorum state of a Raft group. Return None if the authoritative view has no voters.
 
-    With ``has_unidentified``, some monitored agents have never answered self. A voter that is not monitored under its
-    own name may then be one of these agents. ``unseen`` are the servers that only discovery identifies.
+    ``has_unidentified`` says that some listed agents have no view. Any voter that seems to be unmonitored may then be
+    one of these agents. ``unseen`` are the servers that only discovery identifies.
     """
-    authoritative = authoritative_view(cluster)
+    authoritative = authoritative_view(group)
     if authoritative is None or not authoritative.voters:
         return None
-    index = build_index(cluster, has_unidentified, unseen)
-    state, others = _build(authoritative, cluster, index, thresholds), other_views(cluster, authoritative)
-    if not others:
+    lookup = build_lookup(group, has_unidentified, unseen)
+    state = _state_by_view(authoritative, group, lookup, thresholds)
+    dissenting_views = other_views(group, authoritative)
+    if not dissenting_views:
         return state
-    if len(others) >= MAX_CONFIGURATIONS:
-        return _contradict(state)
-    return replace(state, others=tuple(_build(view, cluster, index, thresholds) for view in others))
+    configurations = 1 + len(dissenting_views)
+    if configurations > MAX_CONFIGURATIONS:
+        return _as_conflict(state)
+    others = tuple(_state_by_view(view, group, lookup, thresholds) for view in dissenting_views)
+    return replace(state, others=others)
 
 
-def _contradict(state: QuorumState) -> QuorumState:
-    """Return the state of a cluster with too many configurations: a conflict, in which no voter is proven healthy."""
+def _as_conflict(state: QuorumState) -> QuorumState:
+    """Return the state of a group with too many configurations: a conflict, in which no voter is proven healthy."""
     doubtful = [voter for voter, evidence in state.evidence.items() if not is_unhealthy(evidence)]
     return replace(
         state,
@@ -163,59 +178,73 @@ def _contradict(state: QuorumState) -> QuorumState:
     )
 
 
-def _build(authoritative: View, cluster: RaftGroup, index: Index, thresholds: Thresholds) -> QuorumState:
-    voters, leader = authoritative.voters, find_leader(authoritative, cluster)
-    leading = next((view for view in index.views_of(leader) if view.is_fresh), None) if leader else None
-    evidence = {voter: collect_evidence(voter, authoritative, leading, index, thresholds) for voter in voters}
-    lost = find_lost(authoritative, leading, index, thresholds)
-    replication = leading.replication if leading else None
+def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, thresholds: Thresholds) -> QuorumState:
+    """Build the state of a group on the assumption that one view has the right voters and the right leader."""
+    leader = find_leader(authoritative, group)
+    leader_view = _fresh_view_of(leader, lookup)
+    lost = find_lost(authoritative, leader_view, lookup, thresholds)
+    evidence = {
+        voter: collect_evidence(voter, authoritative, leader_view, lookup, thresholds) for voter in authoritative.voters
+    }
+
+    confirmed_at = {}
+    unknown = {}
+    for voter, voter_evidence in evidence.items():
+        if is_proven_healthy(voter_evidence, thresholds.trust_gossip):
+            confirmed_at[voter] = _confirmed_at(voter, group, lookup)
+        elif not is_unhealthy(voter_evidence):
+            unknown[voter] = find_doubt(voter, voter_evidence, lookup)
+
+    healthy_leader = ""
+    if leader and authoritative.is_healthy and not is_unhealthy(evidence[leader]):
+        healthy_leader = lookup.name(leader)
+    is_leader_hanging = leader is not None and lost.get(leader) is Loss.HANGING
+
+    is_stalled = False
+    may_be_stalled = False
+    if leader_view and leader_view.replication:
+        is_stalled = leader_view.replication.is_stalled
+        may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
+
+    healthy_views = [view for view in group if view.is_healthy]
     return QuorumState(
         count=count_voters(evidence.values(), thresholds.trust_gossip),
         evidence=evidence,
         is_current=authoritative.is_fresh,
-        names={voter: index.name(voter) for voter in voters},
+        names={voter: lookup.name(voter) for voter in authoritative.voters},
         lost=lost,
-        unknown={
-            voter: find_doubt(voter, found, index)
-            for voter, found in evidence.items()
-            if not (is_proven_healthy(found, thresholds.trust_gossip) or is_unhealthy(found))
-        },
+        unknown=unknown,
         basis=basis(evidence.values(), thresholds.trust_gossip),
-        leader=_healthy_leader(authoritative, leader, index, evidence),
-        hanging_leader=leader if leader and lost.get(leader) is Loss.HANGING else None,
-        is_stalled=replication is not None and replication.is_stalled,
-        may_be_stalled=replication is not None and (replication.may_be_stalled or replication.has_entry_of_unknown_age),
-        has_conflict=has_conflict(cluster),
-        has_lasting_conflict=has_lasting_conflict(cluster),
+        leader=healthy_leader,
+        hanging_leader=leader if is_leader_hanging else None,
+        is_stalled=is_stalled,
+        may_be_stalled=may_be_stalled,
+        has_conflict=has_conflict(group),
+        has_lasting_conflict=has_lasting_conflict(group),
         expected=authoritative.agent_self.bootstrap_expect,
-        agents=frozenset(view.agent for view in cluster),
-        elected=find_elected_leader(cluster, index),
-        oldest_evidence=max((view.health_age for view in cluster if view.is_healthy), default=None),
-        changed_at=latest(view.changed_at for view in cluster if view.is_healthy),
-        confirmed_at={
-            voter: _confirmed_at(index.views_of(voter), cluster)
-            for voter, found in evidence.items()
-            if is_proven_healthy(found, thresholds.trust_gossip)
-        },
+        agents=frozenset(view.agent for view in group),
+        elected=find_elected_leader(group, lookup),
+        oldest_evidence=max((view.health_age for view in healthy_views), default=None),
+        confirmed_at=confirmed_at,
+        changed_at=latest(view.changed_at for view in healthy_views),
     )
 
 
-def _confirmed_at(own_views: Sequence[View], cluster: RaftGroup) -> Instant | None:
-    """Return when a healthy voter last answered health; if it is not monitored, when one of its witnesses did."""
-    return latest(view.healthy_at for view in own_views or cluster if view.is_healthy)
+def _fresh_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:
+    if server is None:
+        return None
+    return next((view for view in lookup.views_of(server) if view.is_fresh), None)
+
+
+def _confirmed_at(voter: RaftServer, group: RaftGroup, lookup: ServerLookup) -> Instant | None:
+    """Return when a healthy voter last answered ``health``.
+
+    For a voter that is not monitored, return when any healthy server of the group last answered ``health``.
+    """
+    views = lookup.views_of(voter) or group
+    return latest(view.health_answered_at for view in views if view.is_healthy)
 
 
 def latest(instants: Iterable[Instant | None]) -> Instant | None:
-    return max(filter(None, instants), key=lambda at: at.monotonic, default=None)
-
-
-def _healthy_leader(
-    authoritative: View, leader: RaftServer | None, index: Index, evidence: Mapping[RaftServer, Evidence]
-) -> str:
-    """Return the leader's name; empty if the view is not healthy, has no leader, or the leader is unhealthy."""
-    if not authoritative.is_healthy or leader is None or is_unhealthy(evidence[leader]):
-        return ""
-    return index.name(leader)
-
-
-# The verdict.
+    """Return the latest of the instants that are not None, or None if there is no such instant."""
+    return max(filter(None, instants), key=lambda instant: instant.monotonic, default=None)

@@ -1,4 +1,4 @@
-"""Views: what each monitored server reports of its cluster, and which view to believe."""
+"""Views: what one monitored server reports about itself and about its Raft group."""
 
 from __future__ import annotations
 
@@ -25,60 +25,64 @@ from nomad_exporter.nomad.models import (
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, A
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.verdicts.server_health import (
-    is_healthy,
-    is_lost,
-    is_unproven,
-    is_unresponsive,
-)
+from nomad_exporter.verdicts.server_health import is_healthy, is_lost, is_unproven, is_unresponsive
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 @dataclass(frozen=True, kw_only=True)
 class View:
-    """One monitored server at an instant: its identity, its health, and its view of the cluster."""
+    """One monitored server at an instant: its identity, its health, and what it reports about its Raft group.
+
+    An answer is *fresh* if the newest poll of its source succeeded and is not older than ``Thresholds.max_age``.
+    """
 
     agent: str
+    """The name under which the server is monitored."""
     cluster: str
     """The configured name of the cluster."""
     agent_self: AgentSelf
-    """The newest answer to ``self``, which may be old unless the view ``is_fresh``."""
-    is_unresponsive: bool
-    """Whether the newest polls had no response at all."""
-    is_healthy: bool
-    is_unproven: bool
-    """Whether the newest polls prove nothing about the server."""
+    """The newest answer to ``self``, however old."""
     is_fresh: bool
-    replication: Replication | None
-    """What the server stores and applies; None if its newest answer to ``self`` is too old."""
-    health_age: float
-    """The age of the newest health answer in seconds."""
+    """Whether ``agent_self`` is fresh."""
     gossip: Members | None
     """The newest answer to ``members``; None unless it is fresh."""
     autopilot: Autopilot | None
     """The newest answer to ``autopilot``; None unless it is fresh."""
-    repeated: frozenset[str]
-    """The IDs of the servers of which this answer proves nothing, as it repeats an old one."""
-    answered_at: Instant
-    """When the newest answer to ``self`` arrived."""
-    healthy_at: Instant | None
-    """When the newest health answer arrived."""
+    repeated_contacts: frozenset[str]
+    """The IDs of the servers for which ``autopilot`` only repeats an old last contact, which proves nothing."""
+    replication: Replication | None
+    """What the server stores and applies; None if ``agent_self`` is too old."""
+
+    is_healthy: bool
+    """Whether the server has recently reached its leader, and has responded since."""
+    is_unresponsive: bool
+    """Whether the newest polls had no response at all."""
+    is_dead: bool
+    """Whether the server refused the newest poll of ``health``, which shows that its process does not run."""
+    is_unproven: bool
+    """Whether the newest polls prove nothing about the server, because of a fault of the exporter."""
+
+    health_age: float
+    """The age of the newest answer to ``health`` in seconds."""
+    health_answered_at: Instant | None
+    """When the newest answer to ``health`` arrived."""
+    self_answered_at: Instant
+    """When ``agent_self`` arrived."""
     stable_since: Instant | None
-    """When an answer to ``self`` first repeated the leader and the voters; None if the newest one changed them."""
-    down_at: Instant | None
-    """When the server, or a gateway in its place, last refused a connection."""
-    is_dead: bool = False
-    """Whether the server refused the newest poll of its health, so that its process does not run."""
-    changed_at: Instant | None = None
-    """Since when the server is not healthy. For a healthy server, when it last reported any change."""
+    """When an answer to ``self`` first repeated the leader and the voters; None if the newest answer changed them."""
+    unavailable_at: Instant | None
+    """When the server last refused a connection, or a gateway reported it unavailable, after ``agent_self``."""
+    changed_at: Instant | None
+    """When a healthy server last reported any change. For any other server, when it stopped being healthy."""
 
     @cached_property
     def voters(self) -> tuple[RaftServer, ...]:
+        """The voters of the Raft configuration that the server reports."""
         return self.agent_self.voters
 
     @cached_property
     def voter_keys(self) -> frozenset[ServerKey]:
-        """What identifies each voter among the members of gossip."""
+        """The keys that identify these voters among the members of gossip."""
         return frozenset(map(server_key, self.voters))
 
     @property
@@ -93,53 +97,95 @@ class View:
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """The members that the server reports, itself first."""
-        own = self.agent_self.member
-        return (*((own,) if own else ()), *(self.gossip.members if self.gossip else ()))
-
-    @property
-    def alive_servers(self) -> frozenset[tuple[str, str]]:
-        """RPC address and ID of each member that is alive."""
-        return frozenset(
-            (member.address, member.id) for member in self.members if member.id and member.status == "alive"
-        )
+        """The members of gossip that the server reports, beginning with the server itself."""
+        members = self.gossip.members if self.gossip else ()
+        if self.agent_self.member is None:
+            return members
+        return (self.agent_self.member, *members)
 
     def is_view_of(self, server: RaftServer) -> bool:
-        """Return whether this is the view of ``server``."""
+        """Return whether this view is reported by ``server``."""
         return self.agent_self.member is not None and is_same_server(server, self.agent_self.member)
 
     @cached_property
-    def is_of_voter(self) -> bool:
+    def is_voter(self) -> bool:
         """Whether the server is a voter of the Raft configuration that it reports."""
         member = self.agent_self.member
         return member is not None and not self.voter_keys.isdisjoint(member_keys(member))
 
     def confirms(self, voter: RaftServer, authoritative: View) -> bool:
-        """Return whether this view proves that a voter of the ``authoritative`` view is healthy."""
-        # A server that refused a connection, also that of a gateway, may have restarted, and may have left and returned
-        # without a vote. So one of the two views must be newer than the refusal.
-        may_have_restarted = self.down_at is not None and authoritative.answered_at.since(self.down_at) < 0
-        return (
-            self.is_healthy
-            and self.is_view_of(voter)
-            and not may_have_restarted
-            and not (self.is_fresh and is_nonvoter(self.agent_self))
-        )
+        """Return whether this server is a ``voter`` of the ``authoritative`` view, is healthy, and still votes."""
+        if not (self.is_healthy and self.is_view_of(voter)):
+            return False
+        # A server that was unavailable may have restarted, and may have returned without its vote. So a Raft
+        # configuration from after the outage must list the server as a voter. That is either the authoritative view, or
+        # a new answer of the server itself, which resets unavailable_at.
+        if self.unavailable_at and authoritative.self_answered_at.since(self.unavailable_at) < 0:
+            return False
+        denies_its_vote = self.is_fresh and is_nonvoter(self.agent_self)
+        return not denies_its_vote
+
+
+def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View | None:
+    """Build the view of a server.
+
+    Return None if the agent does not count as a server, has never answered ``self``, or is not the only agent at its
+    address.
+    """
+    agent_self = snapshot.server_answer
+    self_state = snapshot[SELF]
+    if agent_self is None or self_state.answered is None:
+        return None
+    if snapshot.identity.has_several:  # The health may come from one server, and the ID from another.
+        return None
+    health_state = snapshot[HEALTH]
+    is_server_healthy = is_healthy(snapshot, now, thresholds)
+    changed_at = snapshot.changed_at
+    if not is_server_healthy:
+        changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
+    is_self_recent = self_state.age(now) <= thresholds.max_age
+    return View(
+        agent=snapshot.agent.name,
+        cluster=snapshot.agent.cluster,
+        agent_self=agent_self,
+        is_fresh=_fresh_answer(self_state, now, thresholds) is not None,
+        gossip=_fresh_answer(snapshot[MEMBERS], now, thresholds),
+        autopilot=_fresh_answer(snapshot[AUTOPILOT], now, thresholds),
+        repeated_contacts=repeated_contacts(snapshot.contacts, snapshot[AUTOPILOT].answered or now),
+        replication=snapshot.replication if is_self_recent else None,
+        is_healthy=is_server_healthy,
+        is_unresponsive=is_unresponsive(snapshot),
+        is_dead=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
+        is_unproven=is_unproven(snapshot, now, thresholds),
+        health_age=health_state.age(now),
+        health_answered_at=health_state.answered,
+        self_answered_at=self_state.answered,
+        stable_since=snapshot.stable_since,
+        unavailable_at=snapshot.history.unavailable_at,
+        changed_at=changed_at,
+    )
+
+
+def _fresh_answer(state: SourceState[A], now: Instant, thresholds: Thresholds) -> A | None:
+    if state.failure or state.age(now) > thresholds.max_age:
+        return None
+    return state.answer
 
 
 @dataclass(frozen=True, slots=True)
 class UnseenServer:
-    """A monitored server without a view, whose identity is known from discovery."""
+    """A monitored server that has no view. Its identity is known only from discovery."""
 
     agent: str
     keys: tuple[ServerKey, ...]
-    """What can identify the server in a Raft configuration."""
+    """The keys that can identify the server in a Raft configuration."""
     is_unresponsive: bool
     is_lost: bool
+    """Whether the server is unresponsive, and gossip says that it has failed or left."""
 
 
 def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
-    """Return what discovery knows of an agent without a view; None unless discovery knows it as a server."""
+    """Return what discovery knows of an agent that has no view, or None unless discovery knows it as a server."""
     registration = snapshot.agent.registration
     if registration is None or registration.role is not Role.SERVER or not snapshot.may_be_server:
         return None
@@ -149,71 +195,3 @@ def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
         is_unresponsive=is_unresponsive(snapshot),
         is_lost=is_lost(snapshot),
     )
-
-
-def keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool | None:
-    """Return whether a server stores and applies what its ``leader`` commits; None if that is not known.
-
-    ``leader`` is None if it is not monitored. Then autopilot must prove it, unless gossip alone is trusted.
-    """
-    replication = server.replication
-    if replication is None:
-        return None
-    if replication.is_hanging or replication.lagging_answers >= thresholds.lagging_answers:
-        return False
-    if leader and leader.replication and replication.lacks_entries_of(leader.replication):
-        return False
-    if replication.may_hang or replication.lagging_answers:
-        return None
-    if leader and leader.replication and replication.may_have_delayed(leader.replication):
-        return None
-    if replication.is_compared or server is leader:
-        return True
-    if leader is None or leader.replication is None:
-        return thresholds.autopilot or thresholds.trust_gossip or None
-    # The answer came right after the exporter's start, or during an election. A server that has less than its leader
-    # is behind, or its leader is busy.
-    return replication.has_stored(leader.replication) or None
-
-
-def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View | None:
-    """Build the view of an agent.
-
-    Return None if the agent does not count as a server, has never answered self, or is not the only agent at its
-    address.
-    """
-    agent_self = snapshot.server_answer
-    answered_at = snapshot[SELF].answered
-    if agent_self is None or answered_at is None:
-        return None
-    if snapshot.identity.has_several:  # The health may be that of one server, and the ID that of another.
-        return None
-    failure = snapshot[HEALTH].failure
-    has_health = is_healthy(snapshot, now, thresholds)
-    return View(
-        agent=snapshot.agent.name,
-        cluster=snapshot.agent.cluster,
-        agent_self=agent_self,
-        is_unresponsive=is_unresponsive(snapshot),
-        is_healthy=has_health,
-        is_unproven=is_unproven(snapshot, now, thresholds),
-        is_fresh=_fresh_answer(snapshot[SELF], now, thresholds) is not None,
-        replication=snapshot.replication if snapshot[SELF].age(now) <= thresholds.max_age else None,
-        health_age=snapshot[HEALTH].age(now),
-        gossip=_fresh_answer(snapshot[MEMBERS], now, thresholds),
-        autopilot=_fresh_answer(snapshot[AUTOPILOT], now, thresholds),
-        repeated=repeated_contacts(snapshot.contacts, snapshot[AUTOPILOT].answered or now),
-        answered_at=answered_at,
-        healthy_at=snapshot[HEALTH].answered,
-        stable_since=snapshot.stable_since,
-        down_at=snapshot.history.unavailable_at,
-        is_dead=failure is not None and failure.reason is FailureReason.REFUSED,
-        changed_at=snapshot.changed_at if has_health else snapshot.unhealthy_since or snapshot.last_poll_ended,
-    )
-
-
-def _fresh_answer(state: SourceState[A], now: Instant, thresholds: Thresholds) -> A | None:
-    return state.answer if state.failure is None and state.age(now) <= thresholds.max_age else None
-
-
-# Comparison: which views form a cluster, which is most likely to be right, and whether they conflict.

@@ -46,7 +46,7 @@ def test_view_of_healthy_server() -> None:
     view = view_of(cluster(3)["s2"])
 
     assert (view.agent, view.leader) == ("s2", rpc(1))
-    assert (view.is_healthy, view.is_fresh, view.stable_since) == (True, True, view.answered_at)
+    assert (view.is_healthy, view.is_fresh, view.stable_since) == (True, True, view.self_answered_at)
     assert view.voters == raft(1, 2, 3)
     assert view.gossip == gossip(1, 2, 3)
     assert view.autopilot is None
