@@ -52,10 +52,6 @@ class Prometheus:
         """Return the labels of the alerts that are firing."""
         return [alert["labels"] for alert in self.get("alerts")["alerts"] if alert["state"] == "firing"]
 
-    def wait_for_scrapes(self, number: int) -> None:
-        """Wait until each target has been scraped ``number`` times."""
-        eventually(lambda: len(self.query(f"count_over_time(up[1h]) >= {number}")) == self.targets)
-
     def scrapes(self) -> list[dict[float, bool]]:
         """Return for each target whether each of its scrapes succeeded, by the Unix time of the scrape."""
         targets = self.get("query", query="up[1h]")["result"]

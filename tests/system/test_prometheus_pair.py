@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -11,7 +12,7 @@ import requests
 
 from nomad_sim.alerts import production_rules
 from tests.support.agents import RecordedAgent
-from tests.support.exporter import running
+from tests.support.exporter import POLL_ONCE, running
 from tests.support.prometheus import Prometheus, scraping
 from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
@@ -39,37 +40,44 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]
             for name, url in urls.items()
         ]
         file = folder / "fleet.yml"
-        file.write_text(json.dumps({"agents": agents, "poll": {"interval": "500ms", "health_interval": "500ms"}}))
-        pair = [stack.enter_context(running("--config.file", str(file))) for _ in range(2)]
+        file.write_text(json.dumps({"agents": agents}))
+        pair = [stack.enter_context(running("--config.file", str(file), *POLL_ONCE)) for _ in range(2)]
         started = stack.enter_context(scraping([exporter.url for exporter in pair], folder, production_rules()))
         eventually(lambda: len(started.query("nomad_agent_member_info")) == 2 * 3 * 3)
-        started.wait_for_scrapes(4)
         yield started
 
 
+@pytest.fixture(scope="module")
+def at(prometheus: Prometheus) -> float:
+    """Return a Unix time at which the newest scrapes of both exporters had succeeded, and had all answers."""
+    polled = time.time()
+    eventually(lambda: any(at > polled for at in prometheus.times_with_all_targets_up()))
+    return prometheus.times_with_all_targets_up()[-1]
+
+
 @pytest.mark.parametrize("promql", [*QUERIES.values(), *JOINS.values()])
-def test_documented_query_succeeds(prometheus: Prometheus, promql: str) -> None:
-    response = requests.get(f"{prometheus.url}/api/v1/query", {"query": promql}, timeout=PATIENCE).json()
+def test_documented_query_succeeds(prometheus: Prometheus, at: float, promql: str) -> None:
+    response = requests.get(f"{prometheus.url}/api/v1/query", {"query": promql, "time": at}, timeout=PATIENCE).json()
 
     assert (response["status"], response.get("warnings", [])) == ("success", [])
 
 
 @pytest.mark.parametrize("promql", QUERIES.values())
-def test_result_has_one_row_for_both_exporters(prometheus: Prometheus, promql: str) -> None:
-    assert {instance for instance, *_ in prometheus.query(promql, "instance")} <= {""}
+def test_result_has_one_row_for_both_exporters(prometheus: Prometheus, at: float, promql: str) -> None:
+    assert {instance for instance, *_ in prometheus.query(promql, "instance", at=at)} <= {""}
 
 
-def test_agents_are_counted_once(prometheus: Prometheus) -> None:
+def test_agents_are_counted_once(prometheus: Prometheus, at: float) -> None:
     (count,) = [promql for promql in QUERIES.values() if promql.startswith("count by")]
 
-    assert prometheus.query(count, "nomad_cluster", "version") == [("prod", "2.0.5", 4.0)]
+    assert prometheus.query(count, "nomad_cluster", "version", at=at) == [("prod", "2.0.5", 4.0)]
 
 
 @pytest.mark.parametrize(("promql", "rows"), [*zip(JOINS.values(), ROWS_OF_JOINS, strict=True)])
-def test_join_has_its_rows_for_each_exporter(prometheus: Prometheus, promql: str, rows: int) -> None:
+def test_join_has_its_rows_for_each_exporter(prometheus: Prometheus, at: float, promql: str, rows: int) -> None:
     per_exporter = f"count by (instance) ({promql})"
 
-    assert [number for (number,) in prometheus.query(per_exporter)] == [rows, rows]
+    assert [number for (number,) in prometheus.query(per_exporter, at=at)] == [rows, rows]
 
 
 def test_rules_have_no_ambiguous_match(prometheus: Prometheus) -> None:
