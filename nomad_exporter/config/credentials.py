@@ -18,8 +18,8 @@ from nomad_exporter.nomad.client import tls, token_form
 from nomad_exporter.nomad.client.token_form import token_warning
 
 
-class _Check(NamedTuple):
-    """A call that loads one credential. Agents with equal credentials have equal checks."""
+class _TrialRead(NamedTuple):
+    """A call that loads one credential. Calls for the same files are equal, so that a set removes duplicates."""
 
     field: str
     """The setting to blame if the call fails."""
@@ -33,46 +33,46 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[AgentEntries] |
     ``entries`` are the entries of the same agents in the configuration file, if the file lists them.
     Raises ConfigError or DocumentError, which name the setting whose file cannot be used.
     """
-    done: set[_Check] = set()
+    done: set[_TrialRead] = set()
     warnings = []
     for index, agent in enumerate(agents):
-        for check in _checks_of(agent):
-            if check in done:
+        for trial in _trial_reads_of(agent):
+            if trial in done:
                 continue
-            done.add(check)
+            done.add(trial)
             try:
-                content = check.load(*check.arguments)
+                content = trial.load(*trial.arguments)
             except CredentialError as error:
-                raise _blame_setting(error, check, entries[index] if entries else {}) from None
-            if check.field == "token_file":
+                raise _blame_setting(error, trial, entries[index] if entries else {}) from None
+            if trial.field == "token_file":
                 warning = token_warning(str(content))
                 if warning:
                     warnings.append(f"{agent.credentials.token_file} {warning}")
     return warnings
 
 
-def _checks_of(agent: Agent) -> Iterator[_Check]:
-    """Yield a check for each credential file that the polls of ``agent`` use."""
+def _trial_reads_of(agent: Agent) -> Iterator[_TrialRead]:
+    """Yield a trial read for each credential file that the polls of ``agent`` use."""
     if agent.credentials.token_file:
-        yield _Check("token_file", token_form.read_token, (agent.credentials.token_file,))
+        yield _TrialRead("token_file", token_form.read_token, (agent.credentials.token_file,))
     if agent.address.scheme != "https":
         return
     files = agent.tls
     roots = Tls(ca_file=files.ca_file, ca_path=files.ca_path)
-    yield _Check("ca_file" if files.ca_file else "ca_path", tls.context, (roots,))
+    yield _TrialRead("ca_file" if files.ca_file else "ca_path", tls.context, (roots,))
     if files.key_file:
-        yield _Check("key_file", check_key, (files.key_file,))
-        yield _Check("cert_file", _check_key_pair, (files.cert_file, files.key_file))
+        yield _TrialRead("key_file", check_key, (files.key_file,))
+        yield _TrialRead("cert_file", _check_key_pair, (files.cert_file, files.key_file))
 
 
 def _check_key_pair(cert_file: Path, key_file: Path) -> None:
     load_key_pair(tls.unverified_context(), cert_file, key_file)
 
 
-def _blame_setting(error: CredentialError, check: _Check, entries: AgentEntries) -> ConfigError | DocumentError:
-    """Return the error of a failed check, with the setting or the line of the file that names the credential."""
+def _blame_setting(error: CredentialError, trial: _TrialRead, entries: AgentEntries) -> ConfigError | DocumentError:
+    """Return the error of a failed read, with the setting or the line of the file that names the credential."""
     # A damaged key is noticed only when it is loaded together with its certificate.
-    field = "key_file" if error.setting == "key_file" else check.field
+    field = "key_file" if error.setting == "key_file" else trial.field
     node = entries.get(SETTINGS[field].key)
     if node:
         return DocumentError(node.describe(str(error)))

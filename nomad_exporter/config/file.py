@@ -73,7 +73,7 @@ class File:
     settings: Mapping[str, Any] = field(default_factory=dict)
     """The value of each setting, by field of ``Settings``."""
     nodes: Mapping[str, Node] = field(default_factory=dict)
-    """The place of each of these values in the file."""
+    """The YAML node of each of the ``settings``, so that an error can name its line."""
     agents: tuple[AgentEntries, ...] | None = None
     """The entries of each agent, or None if the file lists no agents."""
     seeds: tuple[AgentEntries, ...] | None = None
@@ -83,7 +83,10 @@ class File:
 
     @property
     def keys(self) -> frozenset[str]:
-        """The sections that the file sets. Seeds count as ``agents``, so that discovery can replace a list."""
+        """The top-level keys that the file sets, which a reload compares with the keys of the previous file.
+
+        The key ``discover`` counts as ``agents``, so that a reload can replace listed agents with seeds.
+        """
         keys = {SETTINGS[field].section for field in self.settings}
         if self.agents or self.seeds:
             keys.add("agents")
@@ -213,4 +216,7 @@ DEFAULTS_KEYS = AGENT_KEYS - {"name", "address"}
 """The keys that ``defaults`` can set for all agents and seeds."""
 
 SEED_KEYS = (AGENT_KEYS | FIELDS[DISCOVER].keys()) - {DISCOVER, "role"}
-"""The keys of an item of ``discover``."""
+"""The keys of an item of ``discover``.
+
+The switch ``--nomad.discover`` has no key, because every item is a seed. Discovery finds the role of each agent.
+"""

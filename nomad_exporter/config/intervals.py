@@ -90,7 +90,10 @@ def _interval_field(settings: Settings, seconds: float) -> str:
 
 
 def limit_requests(poll: PollConfig, agents: Iterable[Agent], settings: Settings) -> tuple[PollConfig, tuple[str, ...]]:
-    """Return ``poll`` with intervals that keep ``--poll.max-requests-per-second``, and a warning if they grew."""
+    """Return ``poll`` with intervals that are long enough for ``--poll.max-requests-per-second``.
+
+    Also return a warning if the intervals had to be lengthened.
+    """
     limit = settings.max_requests_per_second
     if not limit:
         return poll, ()

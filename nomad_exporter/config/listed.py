@@ -74,8 +74,10 @@ def _reject_conflicting_seeds(seeds: Sequence[Seed], listed: Sequence[AgentEntri
         cluster = seed.agent.cluster
         region = "" if cluster in clusters_without_region else seed.agent.region
         first = first_of_region.setdefault((cluster, region), seed)
-        # Any of these seeds may be the one that answers, and the discovered agents must not depend on which does.
+        # Seeds of one region are fallbacks for each other. Which agents are discovered must not depend on which seed
+        # answers.
         has_same_credentials = seed.agent.credentials == first.agent.credentials
+        # This compares all fields except the agent, which includes allow, filter and servers_only.
         has_same_selection = replace(seed, agent=first.agent) == first
         if not (has_same_credentials and has_same_selection):
             problem = f"must have the token, allow, filter and servers_only of {first.agent.address}"

@@ -110,10 +110,11 @@ def _build_monitored(
     raw: RawSettings, file: File, settings: Settings, host_name: str, get_node_name: GetNodeName
 ) -> _Monitored:
     """Return the agents and seeds of the file. If the file lists none, use the agent that the settings describe."""
-    # A variable that holds only white space would allow every network.
+    # A variable that holds only white space gives an empty list, and an empty list would allow every network.
     if raw.origin("allow") and not settings.allow:
         raise ConfigError("allow", "must list at least one network")
-    # The other flags about agents are ignored with a warning. This flag would seem to protect the token.
+    # If the file lists seeds, the other flags about agents are ignored with a warning. Ignoring --nomad.discover-allow
+    # is not safe, because the user would believe that the token is sent only to these networks.
     if file.seeds and settings.allow:
         raise ConfigError("allow", "does not apply to the configuration file; set allow in its entries of discover")
     if file.agents or file.seeds:
@@ -134,12 +135,12 @@ def _monitor_listed(raw: RawSettings, file: File, settings: Settings, host_name:
         *warnings.about_listed_agents(agent_entries, agents),
         *warnings.about_listed_agents(seed_entries, [seed.agent for seed in seeds]),
     )
-    # An entry of ``defaults`` causes the same warning for every agent.
+    # Remove duplicates, because an entry of ``defaults`` causes the same warning for every agent.
     return _Monitored(agents=agents, seeds=seeds, warnings=tuple(dict.fromkeys(lines)))
 
 
 def _monitor_region(raw: RawSettings, settings: Settings, host_name: str) -> _Monitored:
-    """Return the default agent as a seed. If the user has named that agent, list it as the exporter's own agent."""
+    """Return the default agent as a seed. With ``--nomad.agent-name``, that agent is also ``Config.own_agent``."""
     agent = build_agent(settings, host_name)
     if task.is_task_agent(raw):
         agent = task.with_workload_identity(agent, raw.environment)

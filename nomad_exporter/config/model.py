@@ -44,9 +44,9 @@ class Config:
     agents: tuple[Agent, ...]
     seeds: tuple[Seed, ...] = ()
     own_agent: str = ""
-    """The name of the agent next to an exporter that also discovers other agents, or an empty text.
+    """The value of ``--nomad.agent-name`` if ``--nomad.discover`` is set, and otherwise an empty text.
 
-    A probe or a check that selects no agent is about this agent.
+    Such an exporter runs next to this agent. A probe or a check that selects no agent is about this agent alone.
     """
     settings: Settings
     poll: PollConfig
@@ -60,13 +60,14 @@ class Config:
     file: Path | None = None
     """The configuration file that was read."""
     keys: frozenset[str] = frozenset()
-    """The sections that the file sets. A reload compares them, so that an emptied file switches nothing off."""
+    """The top-level keys that the file sets, as in ``File.keys``. The module ``reload`` says which keys must stay."""
 
     def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
         """Return this configuration for the whole fleet of listed and discovered ``agents``.
 
-        More agents can lengthen the intervals, and with them the thresholds. The ``warnings`` of the result are only
-        about these longer intervals, because the other warnings were logged when the configuration was loaded.
+        With ``--poll.max-requests-per-second``, more agents can mean longer intervals and longer thresholds. The
+        ``warnings`` of the result are only about these longer intervals, because the other warnings were logged when
+        the configuration was loaded.
         """
         if not self.seeds:
             return self
@@ -147,7 +148,7 @@ def build_seed(settings: Settings, agent: Agent) -> Seed:
     seed = Seed(agent, allow=settings.allow or (), filter=settings.filter or "", servers_only=settings.servers_only)
     if seed.filter and seed.servers_only:
         raise ConfigError("filter", "cannot be used with {}", "servers_only")
-    # Behind a Unix socket, only the agent knows whether its cluster has TLS.
+    # The address of a Unix socket does not show whether the cluster has TLS, so discovery decides for such a seed.
     if not seed.allow and agent.address.scheme != "unix" and needs_allow(seed, agent.address):
         problem = "has no verified TLS, so anybody who registers an agent would receive the token or password"
         remedy = f"set {{}} to the network of your agents, such as {_example_network(agent.address)}"

@@ -17,7 +17,7 @@ class RawSettings:
     """The settings of a command line and its environment, before the configuration file is read."""
 
     values: Mapping[str, Any]
-    """The parsed values by field, without secrets."""
+    """The parsed values by field, without secrets. A setting that the user has not set has its default."""
     flags: frozenset[str]
     """The fields that are set on the command line."""
     defaults: frozenset[str]
@@ -42,7 +42,8 @@ class RawSettings:
 def locate(error: ConfigError, raw: RawSettings, file: File) -> ConfigError | DocumentError:
     """Return ``error`` with each setting named as the user set it: by flag, by variable, or by key in the file.
 
-    If the user has not set the second setting of the error, name it in the same style as the wrong setting.
+    An error can mention a second setting that the user has not set, as in "--nomad.cert-file requires
+    --nomad.key-file". Name that setting like the wrong setting: both as flags, both as variables, or both as keys.
     """
     is_error_in_file = error.field in raw.defaults and error.field in file.nodes
 

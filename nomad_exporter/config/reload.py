@@ -23,7 +23,7 @@ PROTECTED_KEYS = (
     "client_allowed_sans",
     "basic_auth_users",
 )
-"""The keys that only a restart can remove.
+"""The keys that only a restart can remove: ``agents`` in the configuration file, the others in the web configuration.
 
 Without ``agents``, the exporter would monitor only this machine. Without the other keys, it would serve everyone.
 """
@@ -60,7 +60,8 @@ def _has_lost_allow(seed: Seed, earlier_seeds: Sequence[Seed]) -> bool:
     same_region = [earlier for earlier in earlier_seeds if _can_share_region(earlier.agent, seed.agent)]
     if any(earlier.allow for earlier in same_region):
         return True
-    # One load balancer can be the seed of several regions, of which only some have ``allow``.
+    # The same seed existed before, without ``allow``. Do not compare it with other seeds at its address, because one
+    # load balancer can be the seed of several regions, of which only some have ``allow``.
     if any(earlier.agent.address == seed.agent.address for earlier in same_region):
         return False
     # The address identifies a seed whose cluster or region was renamed in the same edit.

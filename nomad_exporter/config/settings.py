@@ -57,15 +57,18 @@ class Setting:
     metavar: str = ""
     default: str | None = None
     nomad: tuple[str, ...] = ()
-    """Nomad's own variables for the setting."""
+    """The environment variables that Nomad itself defines for the setting, such as ``NOMAD_ADDR``."""
     is_secret: bool = False
-    """Whether only Nomad's own variable sets it. A secret has no flag, as other users can see a process's arguments."""
+    """Whether the value is a secret, which only Nomad's own variable or the configuration file can set.
+
+    A secret has no flag, because other users can see the arguments of a process.
+    """
     is_switch: bool = False
     """Whether the flag takes no value."""
     is_repeatable: bool = False
     """Whether the flag can be given several times. The value is then a tuple."""
     has_check_flag: bool = True
-    """Whether the command ``check`` has the flag, which it does if the setting affects a single poll."""
+    """Whether the command ``check`` accepts the flag. It accepts only the settings that affect a single poll."""
 
     @property
     def can_hold_secret(self) -> bool:
@@ -98,7 +101,7 @@ class Setting:
 
     @property
     def own_variable(self) -> str:
-        """The name of the exporter's own variable. For a secret, the exporter does not read this variable."""
+        """The variable that begins with ``PREFIX``. For a secret, the exporter does not read this variable."""
         return PREFIX + self.name.upper().replace(".", "_").replace("-", "_")
 
 
@@ -351,6 +354,7 @@ class Settings:
         metavar="URL",
         has_check_flag=False,
     )
+    """Only the path of the URL, which is the default of ``route_prefix``."""
     route_prefix: str | None = _optional(
         "web.route-prefix",
         "Prefix of all paths (default: path of --web.external-url).",
@@ -401,7 +405,10 @@ FORMER: Mapping[str, Setting] = {
 
 
 def former_warning(current: str, *, has_both: bool) -> str:
-    """Return the warning that follows a former name. ``current`` is the new name of the flag, variable or key."""
+    """Return the warning about a renamed flag, variable or key. The caller puts the former name before the text.
+
+    ``current`` is the new name. ``has_both`` says whether the user has set the new name, too.
+    """
     if has_both:
         return f"is ignored: its current name {current} is also set"
     return f"is deprecated; use {current}"

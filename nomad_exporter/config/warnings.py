@@ -30,10 +30,12 @@ _VARIABLE_TO_SET: Mapping[str, str] = {
     FILE_VARIABLE: FILE_VARIABLE,
     **{setting.own_variable: setting.variables[0] for setting in SETTINGS.values()},
 }
-"""The variable that works, by the variable that a user would expect for a setting.
+"""Maps the variable that a user would expect for a setting to the variable that the exporter reads.
 
-The two differ only for secrets: ``NOMAD_EXPORTER_NOMAD_TOKEN`` does not exist, and ``NOMAD_TOKEN`` works.
+The two differ only for secrets: the exporter reads ``NOMAD_TOKEN``, and ignores ``NOMAD_EXPORTER_NOMAD_TOKEN``.
 """
+
+_READ_VARIABLES = frozenset(_VARIABLE_TO_SET.values())
 
 _CURRENT_VARIABLES = {former.own_variable: SETTINGS[field].own_variable for field, former in FORMER.items()}
 """The current name of each renamed variable, by its former name."""
@@ -54,7 +56,7 @@ def about_variables(environment: Mapping[str, str]) -> Iterator[str]:
             current = _CURRENT_VARIABLES[name]
             yield f"{name} {former_warning(current, has_both=bool(environment.get(current)))}"
             continue
-        is_unknown = name.startswith(PREFIX) and _VARIABLE_TO_SET.get(name) != name
+        is_unknown = name.startswith(PREFIX) and name not in _READ_VARIABLES
         if is_unknown and not _is_set_by_kubernetes(name, value):
             yield _describe_unknown_variable(name)
 

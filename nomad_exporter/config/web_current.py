@@ -28,7 +28,7 @@ def load_web_config(file: Path | None) -> WebConfig:
 
 
 class CurrentWebConfig:
-    """Holds in ``value`` the newest web configuration that is valid and has not lost a protected key.
+    """Holds in ``value`` the newest valid web configuration. A reload must not remove ``reload.PROTECTED_KEYS``.
 
     Raises ConfigError or DocumentError if the first configuration is invalid. After each change of the files,
     ``on_reload`` is called with whether the reload succeeded.

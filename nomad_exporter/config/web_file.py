@@ -58,7 +58,7 @@ _EFFECT_OF_REMOVAL: Mapping[str, str] = {
     "basic_auth_users": "require no password",
     "rate_limit": "serve without a limit",
 }
-"""The keys that protect the server, each with what the exporter does if the key is missing."""
+"""The keys that must not be empty, because they restrict access. Each has what the exporter does without the key."""
 
 
 def read(file: Path) -> WebConfig:
@@ -82,7 +82,7 @@ def read(file: Path) -> WebConfig:
     errors = []
     if not tls and not users:
         errors.append(f"{file} demands neither TLS nor a password: everyone is served")
-    # A reload may replace the file of a credential with its text, so both count as the same key.
+    # ``client_ca_file`` counts as ``client_ca``, so that a reload may replace one with the other.
     tls_keys = {key.removesuffix("_file") for key in tls}
     return WebConfig(
         context=context,
@@ -104,8 +104,8 @@ def _read_section(top: Entries, section: str) -> Entries:
 def _entries_with_values(mapping: Node | None, known: Collection[str]) -> Entries:
     """Return the entries of a mapping that have a value.
 
-    A key without a value counts as missing. If the key protects the server, raise DocumentError instead, because the
-    empty key would protect nothing.
+    A key without a value counts as missing. If the key restricts access, raise DocumentError instead, because the user
+    would believe in a restriction that does not exist.
     """
     if mapping is None or mapping.is_empty:
         return {}

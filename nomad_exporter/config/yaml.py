@@ -1,7 +1,7 @@
 """A strict YAML reader. Every scalar is a text with its line, and every error names the line and the key.
 
-YAML's own conversions never happen, by which ``no`` would be false and ``12:30:00`` would be 45000. The parser of each
-setting reads the text instead. Duplicate keys are rejected, as is everything that ``yaml_syntax`` rejects.
+YAML would convert ``no`` to false and ``12:30:00`` to 45000. This reader converts nothing, and leaves the text to the
+parser of each setting. Duplicate keys are rejected, as is everything that ``yaml_syntax`` rejects.
 """
 
 from __future__ import annotations

@@ -46,7 +46,10 @@ class _PythonLoader(yaml.SafeLoader):
         super().__init__(text)
 
     def peek(self, index: int = 0) -> str:
-        """Return a character on which the parser bases a decision. The parser copies values from the original text."""
+        """Return an upcoming character, with a space in place of a tab outside the indentation.
+
+        PyYAML calls this method only to find where tokens begin and end. Tabs inside values are therefore kept.
+        """
         return self._text_without_tabs[int(self.index) + index]
 
 
