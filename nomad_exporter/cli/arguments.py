@@ -1,4 +1,7 @@
-"""Error messages for a wrong command line: an unknown flag, or an argument that belongs to no flag."""
+"""Error messages for a wrong command line: an unknown flag, or a stray argument.
+
+A *stray* argument is a word that is not a flag, not the value of a flag, and not an argument that the command expects.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ _SECRET_FLAGS = {
 """Flags that do not exist because their value is a secret, each with what to use instead."""
 
 _FORGOTTEN_FLAGS = {".yml": "--config.file", ".yaml": "--config.file", "://": "--nomad.address"}
-"""The flag that the user probably forgot before an argument, by a text that the argument contains."""
+"""Maps a part of a stray argument to the flag that the user probably forgot before that argument."""
 
 
 def explain_unknown_flag(rejected: str, line: Sequence[str], flags: Sequence[str]) -> str:
@@ -47,6 +50,7 @@ def _find_as_typed(rejected: str, line: Sequence[str]) -> str:
 def _find_similar_flags(flag: str, flags: Sequence[str]) -> list[str]:
     if flag in flags:
         return [flag]
+    # The user may have left out the section, as in --address for --nomad.address.
     with_section = [known for known in flags if known.endswith(f".{flag.removeprefix('--')}")]
     return with_section or get_close_matches(flag.replace("_", "-"), flags, n=2, cutoff=0.75)
 

@@ -54,7 +54,7 @@ _COMMAND_SUGGESTIONS: Mapping[str, str] = {
     **{name: f"--{name}" for name in ("help", "version")},
     **{name: f"check {name}" for name in (*Question, "health")},
 }
-"""The words that users try as a subcommand, each with what they must type."""
+"""Maps a word that users try as a subcommand to what they must type, such as ``ready`` to ``check ready``."""
 
 
 def main() -> NoReturn:
@@ -128,7 +128,10 @@ class _ExporterCommand(click.Group, HelpfulCommand):
             formatter.write_dl([(name, subcommand.title) for name, subcommand in COMMANDS.items()])
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the flags. If a subcommand follows the flags, move them behind it, because it reads its own flags."""
+        """Parse the flags, and pass them on to the subcommand if there is one.
+
+        click gives a subcommand only the flags after its name, so ``--flag check`` is turned into ``check --flag``.
+        """
         try:
             _, after_flags, _ = self.make_parser(ctx).parse_args(list(args))
         except click.NoSuchOption:

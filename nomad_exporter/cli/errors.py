@@ -24,7 +24,7 @@ _QUOTED_ARGUMENT = re.compile(
 )
 """Matches an unexpected argument in click's error messages.
 
-After a space too many, as in ``--nomad.token-file= SECRET``, that argument can be a secret.
+That argument is masked, because it can be a secret after an extra space, as in ``--nomad.token-file= SECRET``.
 """
 
 

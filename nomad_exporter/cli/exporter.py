@@ -37,7 +37,8 @@ def run_exporter(raw: RawSettings, *, only_check: bool, auto_reload: bool) -> in
     try:
         if only_check:
             return _check_config(config, file)
-        # ``locate`` needs only the settings. The entries of thousands of agents would use memory for the whole run.
+        # The file is kept until the exporter stops, so that ``locate`` can name the line of a wrong setting. Drop the
+        # entries of the agents, which can be thousands and are not needed for that.
         file = replace(file, agents=None)
         from nomad_exporter.app.process import run
 
@@ -49,7 +50,8 @@ def run_exporter(raw: RawSettings, *, only_check: bool, auto_reload: bool) -> in
 def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, content: File | None = None) -> Config:
     """Return the configuration for a start, a reload or ``--config.check``. Raises ConfigError or DocumentError.
 
-    In addition to ``load_config``, check the path of the metrics against the routes, which ``config`` does not know.
+    Also check that ``--web.telemetry-path`` collides with no other path of the server. ``load_config`` cannot check
+    this, because the package ``config`` must not import ``web``.
     """
     file = content or read_file(raw)
     config = load_config(raw, host_name, get_node_name, file)

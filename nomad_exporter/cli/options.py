@@ -23,7 +23,7 @@ from nomad_exporter.config.settings import (
     former_warning,
 )
 
-_PUBLIC = {field: setting for field, setting in SETTINGS.items() if not setting.is_secret}
+_NON_SECRET = {field: setting for field, setting in SETTINGS.items() if not setting.is_secret}
 
 _FORMER_OPTIONS = {field: f"former_{field}" for field in FORMER}
 """The name of the hidden option that accepts the former flag and variable of a setting, by field."""
@@ -32,7 +32,10 @@ _PRECEDENCE = (ParameterSource.COMMANDLINE, ParameterSource.ENVIRONMENT, Paramet
 
 
 class AgentOption(click.Option):
-    """An option about the one agent of a command line. It rejects a second value, which would drop the first agent."""
+    """An option about the default agent, such as ``--nomad.address``, which rejects a second value.
+
+    A user who repeats the flag wants to monitor several agents, but click would silently keep only the last value.
+    """
 
     def add_to_parser(self, parser: Any, _: click.Context) -> None:
         """Let the parser keep every value, in a list."""
@@ -61,12 +64,12 @@ class EnvOnlyOption(click.Option):
         """Add nothing, so that the parser rejects the flag."""
 
 
-def options(flags: Collection[str] = frozenset(_PUBLIC)) -> list[click.Parameter]:
+def options(flags: Collection[str] = frozenset(_NON_SECRET)) -> list[click.Parameter]:
     """Return an option for every setting that is not a secret, and for the configuration file.
 
     Only the settings whose fields are in ``flags`` get a flag. The environment and the file can set all of them.
     """
-    current = [_build_option(field, setting, has_flag=field in flags) for field, setting in _PUBLIC.items()]
+    current = [_build_option(field, setting, has_flag=field in flags) for field, setting in _NON_SECRET.items()]
     former = [_build_option(name, FORMER[field], has_flag=field in flags) for field, name in _FORMER_OPTIONS.items()]
     file = click.Option(
         [FILE_FLAG, "file"],
@@ -114,7 +117,7 @@ def _default(setting: Setting) -> Any:
 
 
 def help_text(setting: Setting) -> str:
-    """Return the help of a setting, with its default in brackets."""
+    """Return the help of a setting, with its default in parentheses."""
     if not setting.default:
         return setting.help
     return f"{setting.help.removesuffix('.')} (default: {setting.default})."
@@ -122,7 +125,7 @@ def help_text(setting: Setting) -> str:
 
 def from_context(context: click.Context) -> RawSettings:
     """Return the settings that a command with these options has received."""
-    deciding = {field: _deciding_option(context, field) for field in _PUBLIC}
+    deciding = {field: _deciding_option(context, field) for field in _NON_SECRET}
     sources = {field: context.get_parameter_source(name) for field, name in deciding.items()}
     file_option = next(param for param in context.command.params if param.name == "file")
     return RawSettings(

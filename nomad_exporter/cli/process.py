@@ -39,11 +39,11 @@ def remove_library_variables() -> None:
 
 def set_up_signals() -> None:
     """Let SIGTERM and SIGINT end the process at once, and hold back SIGHUP."""
-    # The kernel ignores the default action of a signal in process 1, which the command is in a container.
+    # In a container the command is process 1. The kernel drops signals to process 1 unless it has a handler for them.
     handler = _exit_as_if_killed if os.getpid() == 1 else signal.SIG_DFL
     for number in _STOP_SIGNALS:
         signal.signal(number, handler)
-    # SIGHUP would end the process. While it is blocked, it waits until the exporter serves and can reload.
+    # By default, SIGHUP ends the process. A blocked signal stays pending until the exporter serves and can reload.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
 
 

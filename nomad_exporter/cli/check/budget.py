@@ -16,10 +16,10 @@ FAIR_SHARE = 0.5
 """The share of the polling time that an agent must have had before a timeout counts against the agent."""
 
 MAX_FAIR_SECONDS = 2.0
-"""An agent that had this many seconds always had a fair time.
+"""A timeout after this many seconds always counts against the agent, even if that is less than the ``FAIR_SHARE``.
 
-In a large fleet each poll gets only a fraction of the polling time. Without this limit, no ``--timeout`` would be long
-enough for such a fleet.
+In a large fleet each poll gets only a fraction of the polling time. Without this limit, no poll in such a fleet would
+reach the ``FAIR_SHARE``, however long ``--timeout`` is.
 """
 
 FILES_PER_THREAD = 2

@@ -13,7 +13,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.failures import (
     OUT_OF_TIME,
     Failures,
-    depends_on_cut_poll,
+    depends_on_poll_cut_short,
     find_failures,
     with_failed_servers,
     with_remedy_for_failures,
@@ -34,19 +34,21 @@ def report_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds:
     """Return a report on whether each cluster of the evaluated agents can lose any one voter."""
     snapshots = {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in evaluations}
     regions = {cluster: _guess_region(agents) for cluster, agents in group_by_cluster(snapshots.values()).items()}
-    placed = []
+    with_regions = []
     for evaluation in evaluations:
         snapshot = evaluation.snapshot
-        placed.append(evaluation._replace(snapshot=_with_role_and_region(snapshot, regions[snapshot.agent.cluster])))
+        with_regions.append(
+            evaluation._replace(snapshot=_with_role_and_region(snapshot, regions[snapshot.agent.cluster]))
+        )
     reports = []
-    for cluster in clusters_with_quorum(cluster_states(placed, regions.keys(), now, thresholds)):
+    for cluster in clusters_with_quorum(cluster_states(with_regions, regions.keys(), now, thresholds)):
         servers = [snapshots[cluster.name, name] for name in cluster.agents]
         reports.append(_report_cluster(cluster, servers))
     return reports
 
 
 def report_clusters_without_servers(clients: Iterable[Agent]) -> list[Report]:
-    """Return a no for each cluster of these clients, because there is no server to ask."""
+    """Return a failing report for each cluster of these clients, because there is no server to ask."""
     clusters = dict.fromkeys((client.cluster, client.region or UNKNOWN_REGION) for client in clients)
     return [_report_cluster(ClusterState(name=name, region=region), []) for name, region in clusters]
 
@@ -60,7 +62,10 @@ def group_by_cluster(snapshots: Iterable[Snapshot]) -> Mapping[str, Sequence[Sna
 
 
 def _guess_region(snapshots: Sequence[Snapshot]) -> str:
-    """Return the region for the agents of one cluster whose region is unknown, or an empty text without any server."""
+    """Return the region to assume for agents that have not reported a region. ``snapshots`` are of one cluster.
+
+    Return an empty text if no server has reported a region either.
+    """
     responding_regions: set[str] = set()
     gossiped_regions: set[str] = set()
     for snapshot in snapshots:
@@ -89,7 +94,7 @@ def _with_role_and_region(snapshot: Snapshot, guessed_region: str) -> Snapshot:
 def _report_cluster(cluster: ClusterState, servers: Sequence[Snapshot]) -> Report:
     failures = find_failures(servers)
     status, verdict = _judge(cluster, servers, failures)
-    if depends_on_cut_poll(verdict, failures):
+    if depends_on_poll_cut_short(verdict, failures):
         status = ClusterStatus.UNKNOWN
         verdict = OUT_OF_TIME
     verdict = with_failed_servers(verdict, failures)

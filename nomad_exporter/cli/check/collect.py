@@ -1,7 +1,8 @@
 """The polls of a check, recorded in the same kind of store as the polls of the exporter.
 
-The store compares each server with what its leader had committed, and says which servers must be polled again. The
-exporter hastens these polls in its schedule. A check has no schedule, so it makes them in a few rounds.
+The store compares the Raft log of each server with the commit index of its leader. A server that seems behind must be
+polled again, to see whether it catches up. The exporter moves such a poll forward in its schedule. A check has no
+schedule, so it polls these servers again in a few rounds.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class _Behind(NamedTuple):
 
 
 class Collector:
-    """Polls agents in rounds, and records the readings in a store. ``connect`` returns the wire to an agent."""
+    """Polls agents in rounds, and records the readings in a store. ``connect`` returns an agent's transport."""
 
     def __init__(self, connect: Callable[[Agent], Wire], clock: Clock, budget: Budget = UNLIMITED) -> None:
         self._connect = connect
@@ -96,8 +97,9 @@ class Collector:
     def _record(self, source: Source[Any], readings: Mapping[Agent, Readings]) -> None:
         """Record the readings of one source in the order in which their polls began, but known leaders last.
 
-        The new reading of a known leader is too recent for a comparison with the followers of the same round. If that
-        reading is a failure, recording it first would also keep the store from using the leader's earlier answer.
+        The store compares a follower with the newest recorded answer of its leader. That must be the answer of an
+        earlier round, because the follower needs time to store the entries. If the new poll of the leader has failed,
+        recording that failure first would prevent any comparison.
         """
         leaders = {snapshot.agent for snapshot in self.snapshots() if snapshot.is_leader}
         agents = [agent for agent in readings if source in readings[agent]]
@@ -106,7 +108,10 @@ class Collector:
             self._store.record(agent, readings[agent][source])
 
     def identify_agents_without_health(self, deadline: Instant) -> None:
-        """Poll ``self`` of each agent that has no health endpoint, to tell Nomad before 0.7 from another service."""
+        """Poll ``/v1/agent/self`` of each agent whose health endpoint responded with 404.
+
+        Such an agent is either Nomad before 0.7, which has no health endpoint, or another service.
+        """
         agents = [snapshot.agent for snapshot in self.snapshots() if _is_unidentified(snapshot)]
         self.poll(agents, (SELF,), max(0.0, deadline.since(self._clock())))
 
@@ -119,8 +124,9 @@ class Collector:
     def poll_servers_behind(self, deadline: Instant, sleep: Callable[[float], object]) -> None:
         """Poll ``self`` again for each server that seems behind its leader, as long as there is time for it.
 
-        After one answer, a server that stores nothing looks like the follower of a busy leader. One second after the
-        leader's answer, a healthy follower has stored everything that the leader had committed.
+        One answer cannot show whether a server has stopped storing entries, or only follows a busy leader. A second
+        answer can: ``REPLICATION_SECONDS`` after the leader's answer, a healthy follower has stored everything that
+        the leader had committed.
         """
         for _ in range(MAX_REPEATS):
             behind = self._find_behind()
@@ -133,8 +139,9 @@ class Collector:
         """Return the servers that the store wants polled again, or None if there are none."""
         # One failed poll decides a check, so a later answer must not hide the failure.
         answering = [snapshot for snapshot in self.snapshots() if not snapshot[SELF].failure]
-        # Ask only about servers that claim to lead. During an election the store would also name the new leader, and
-        # its second answer could turn conflicting views into a yes before any follower was compared with it.
+        # Ask the store only about servers that claim to lead. During an election, asking about a follower would make
+        # the store name the new leader. A second answer of that leader could end the disagreement among the servers,
+        # so that the check would pass before any follower was compared with the new leader.
         leaders = [snapshot for snapshot in answering if snapshot.is_leader]
         wanted: set[Agent] = set()
         leader_answers = []

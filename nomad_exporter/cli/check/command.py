@@ -172,9 +172,11 @@ def _check(
 ) -> int:
     """Run the check, print its result, and return the exit code."""
     raw = from_context(context)
+    # The file can override only the fields in ``defaults``, so remove the fixed fields from that set.
     raw = replace(raw, values={**raw.values, **_SINGLE_POLL}, defaults=raw.defaults - _SINGLE_POLL.keys())
     file = read_file(raw)
-    # A check does not spend a request on the node name of the agent that runs its Nomad task.
+    # Inside a Nomad task, the exporter asks the agent for its node name. A check saves this request, and keeps the
+    # default name.
     config = load_config(raw, socket.gethostname(), lambda agent: agent.name, file)
     print_warnings(config.warnings)
     selection = select(config, names, clusters)

@@ -25,10 +25,14 @@ class Failures:
     """A summary of the failed polls of several agents. It is made once, and then used for the report on each agent."""
 
     names: Mapping[str, str] = field(default_factory=dict)
-    """The formatted names of the agents that failed, by the text of each agent's first failure."""
+    """The agents that failed, as a formatted list, by the text of their first failure as ``in_brackets`` gives it."""
     kinds: Sequence[Failure] = ()
-    """The first failure of each kind. The state of a report depends only on which kinds have occurred."""
-    has_cut_server: bool = False
+    """One failure of each kind, which is enough to decide the state of a report.
+
+    Failures are of the same kind if they agree in three things: whether the cause is on our side, whether another
+    service responded, and whether the check ran out of time.
+    """
+    has_server_cut_short: bool = False
     """Whether a poll of a known server was cut short."""
 
     def describe(self, message: str = "") -> str:
@@ -50,13 +54,13 @@ def find_failures(snapshots: Iterable[Snapshot]) -> Failures:
     """Return the summary of the failures of the newest polls of these agents."""
     names_by_failure: dict[str, list[str]] = defaultdict(list)
     first_of_kind: dict[tuple[bool, ...], Failure] = {}
-    has_cut_server = False
+    has_server_cut_short = False
     for snapshot in snapshots:
         failures = failures_of(snapshot)
         if not failures:
             continue
         if Role.SERVER in snapshot.known_roles and any(map(is_cut_short, failures)):
-            has_cut_server = True
+            has_server_cut_short = True
         names_by_failure[in_brackets(failures[0])].append(snapshot.agent.name)
         for failure in failures:
             kind = (failure.is_own, failure.is_foreign, _is_lack_of_time(failure))
@@ -64,18 +68,19 @@ def find_failures(snapshots: Iterable[Snapshot]) -> Failures:
     return Failures(
         names={failure: format_list(names) for failure, names in names_by_failure.items()},
         kinds=list(first_of_kind.values()),
-        has_cut_server=has_cut_server,
+        has_server_cut_short=has_server_cut_short,
     )
 
 
-def depends_on_cut_poll(verdict: Verdict, servers: Failures) -> bool:
+def depends_on_poll_cut_short(verdict: Verdict, servers: Failures) -> bool:
     """Return whether a verdict about the quorum might differ if the polls of all ``servers`` had had enough time."""
-    if not servers.has_cut_server:
+    if not servers.has_server_cut_short:
         return False
-    # A yes is in doubt, because the server may hang while gossip or autopilot still call it healthy.
+    # A yes is in doubt, because the server whose poll was cut short may hang while gossip or autopilot call it healthy.
     if verdict.ok:
         return True
-    # A no is in doubt unless another server has really failed: the server may be the leader that seems to be missing.
+    # A no is in doubt, too, because the server whose poll was cut short may be the leader that seems to be missing.
+    # The no stands only if the poll of another server has failed for a cause that is not on our side.
     return all(failure.is_own for failure in servers.kinds)
 
 

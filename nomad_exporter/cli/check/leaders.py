@@ -1,4 +1,7 @@
-"""Which configured agents a check must poll to find the leader of a server that it checks without that leader."""
+"""The search for a leader that the user has not selected.
+
+``check --agent s2`` selects only a follower. To see whether that follower is behind, the check must poll its leader.
+"""
 
 from __future__ import annotations
 

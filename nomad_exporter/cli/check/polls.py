@@ -59,25 +59,27 @@ def poll_once(
     began = clock()
     deadline = began + seconds
     polls = {agent: _AgentPolls(agent, wire, sources, clock, budget) for agent, wire in wires.items()}
-    # An agent gets one worker for each of its first sources. If a leader delays the response about health, the other
-    # sources then still have their full time. The first worker of every agent is queued before any second worker.
+    # A worker is one call of ``_AgentPolls.work``. An agent gets one worker for each of its ``initial_sources``, so
+    # that a slow response about health leaves the other sources their full time. The first worker of every agent is
+    # queued before any second worker.
     workers: list[_AgentPolls] = []
     for source in sources:
-        workers += [agent_polls for agent_polls in polls.values() if source in agent_polls.first_sources]
+        workers += [agent_polls for agent_polls in polls.values() if source in agent_polls.initial_sources]
     # With more workers than threads, each poll gets a share of the time, so that hanging agents leave time for others.
     threads = min(MAX_THREADS, budget.max_threads)
     workers_per_thread = max(1, math.ceil(len(workers) / threads))
     max_timeout = seconds / workers_per_thread
-    works = [partial(agent_polls.work, deadline, max_timeout) for agent_polls in workers]
-    run_until(deadline + GRACE_SECONDS, clock, works, threads)
+    functions = [partial(agent_polls.work, deadline, max_timeout) for agent_polls in workers]
+    run_until(deadline + GRACE_SECONDS, clock, functions, threads)
     return {agent: agent_polls.final_readings(began, seconds) for agent, agent_polls in polls.items()}
 
 
 @dataclass(frozen=True, slots=True)
 class _Claim:
-    """The start of a poll. Both values are in seconds."""
+    """The record that a thread has begun to poll a source, so that no other thread polls that source."""
 
     timeout: float
+    """The timeout of the poll, in seconds."""
     cpu_seconds: float
     """The CPU time that the process had used when the poll began."""
 
@@ -96,7 +98,7 @@ class _AgentPolls:
         self._lock = threading.Lock()
         self._claims: dict[Source[Any], _Claim] = {}
         self._readings: dict[Source[Any], Reading[Any]] = {}
-        self.first_sources = sources_to_poll(Snapshot(agent), sources)
+        self.initial_sources = sources_to_poll(Snapshot(agent), sources)
         """The sources that can be polled before the role of the agent is known."""
 
     def work(self, deadline: Instant, max_timeout: float) -> None:
@@ -130,10 +132,10 @@ class _AgentPolls:
         return sources_to_poll(snapshot, self._sources)
 
     def final_readings(self, began: Instant, seconds: float) -> Readings:
-        """Return the readings after a round of ``seconds``. Each of the first sources without a reading has failed."""
+        """Return the readings after a round of ``seconds``, with a failure for each missing initial source."""
         with self._lock:
             readings = dict(self._readings)
-            for source in self.first_sources:
+            for source in self.initial_sources:
                 if source not in readings:
                     readings[source] = self._missed_reading(source, began, seconds)
             return readings
@@ -145,9 +147,9 @@ class _AgentPolls:
         return self._excuse_unfair_timeout(Reading(source, timeout, began, seconds))
 
     def _excuse_unfair_timeout(self, reading: Reading[Any]) -> Reading[Any]:
-        """Return the reading, with ``CUT_SHORT`` in place of a timeout that says nothing about the agent."""
+        """Return the reading, with ``CUT_SHORT`` in place of a timeout that came before ``Budget.fair_seconds``."""
         claim = self._claims[reading.source]
-        # Only one thread of the process runs at a time, so the poll may have stood still while other threads computed.
+        # Because of the GIL, the poll may have stood still while other threads computed. That time does not count.
         computing_seconds = self._budget.cpu_clock() - claim.cpu_seconds
         waiting_seconds = max(0.0, claim.timeout - computing_seconds)
         if waiting_seconds >= self._budget.fair_seconds:
@@ -156,7 +158,8 @@ class _AgentPolls:
         if isinstance(outcome, Failure) and outcome.reason is FailureReason.TIMEOUT:
             failure = replace(CUT_SHORT, has_partial_response=outcome.has_partial_response)
             return structs.replace(reading, outcome=failure)
-        # If the request through the leader times out, the poll of health does not fail. It calls the server unhealthy.
+        # A poll of health can take two requests: ``plain`` involves the leader, and ``stale`` does not. If only
+        # ``plain`` times out, the outcome is not a failure but an answer that calls the server unhealthy.
         if isinstance(outcome, Health) and outcome.plain != outcome.stale and reading.seconds >= claim.timeout:
             return structs.replace(reading, outcome=replace(CUT_SHORT, has_partial_response=True))
         return reading

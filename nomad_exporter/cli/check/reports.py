@@ -15,7 +15,7 @@ from nomad_exporter.cli.check.failures import (
     NO_FAILURES,
     OUT_OF_TIME,
     Failures,
-    depends_on_cut_poll,
+    depends_on_poll_cut_short,
     failures_of,
     find_failures,
     with_failed_servers,
@@ -55,7 +55,8 @@ def check(
     ``configured`` are all agents, including the clients that were not polled for the quorum.
     """
     settled = [_as_settled(snapshot) for snapshot in fleet]
-    # The exporter waits for a second answer that lags. For a check, one such answer is the proof.
+    # The exporter wants two answers in a row that lack the leader's entries before it concludes that a server does not
+    # store them. A check has time for only a few polls, so one such answer is enough.
     thresholds = replace(thresholds, lagging_answers=1)
     wanted_names = frozenset(names)
     selected = [snapshot for snapshot in settled if not names or snapshot.agent.name in wanted_names]
@@ -76,8 +77,10 @@ def _as_settled(snapshot: Snapshot) -> Snapshot:
     The exporter polls each server at another time, so two rules of the quorum wait for further polls. A check polls all
     servers at the same time, and has no further polls to wait for:
 
-    - Servers that report different leaders or voters are in conflict at once, and not only after repeating the report.
-    - The health of one server is not older than the trouble of another server, so it needs no new confirmation.
+    - If servers report different leaders or voters, the exporter waits until they repeat the report. For a check, the
+      servers are in conflict at once.
+    - If one server becomes unhealthy, the exporter waits for newer answers from the other servers. In a check, these
+      answers are already as new as the answer of the unhealthy server.
     """
     return structs.replace(
         snapshot, stable_since=_BEFORE_ANY_POLL, unhealthy_since=_BEFORE_ANY_POLL, changed_at=_BEFORE_ANY_POLL
@@ -106,7 +109,7 @@ def _report_agent(
     """Return the report about one agent. ``servers`` are the failures of the servers that the verdict depends on."""
     failures = [*failures_of(evaluation.snapshot), *servers.kinds]
     verdict = _VERDICTS[question](evaluation)
-    if depends_on_cut_poll(verdict, servers):
+    if depends_on_poll_cut_short(verdict, servers):
         verdict = OUT_OF_TIME
     verdict = with_failed_servers(verdict, servers)
     verdict = with_remedy_for_failures(verdict, failures)
@@ -114,7 +117,7 @@ def _report_agent(
 
 
 def _live(evaluation: Evaluation) -> Verdict:
-    """Return the verdict ``live``, or a failed poll if the poll does not show whether the agent is live.
+    """Return the verdict ``live``. If the poll does not show whether the agent is live, report the poll as failed.
 
     In such a case the exporter says yes, so that no probe restarts the agent. A check can say UNKNOWN instead.
     """

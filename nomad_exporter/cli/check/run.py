@@ -24,6 +24,7 @@ def run_check(
     One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
     """
     names = selection.names
+    # The start-up counts against the timeout. It consists mostly of imports, so the CPU time approximates its length.
     attempt_seconds = polling_seconds(timeout, time.process_time())
     sources = reports.required_sources(question, thresholds)
     search = Search(selection.listed, selection.seeds, question, names)

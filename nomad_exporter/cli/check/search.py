@@ -44,7 +44,8 @@ class Search:
     def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
         self.agents = listed
         self._listed = listed
-        # For discovery, every other question is like ``ready``: it depends on no agent but the selected agents.
+        # ``live`` and ``health`` need the same discovery as ``ready``, because all three depend only on the selected
+        # agents. Only the quorum depends on other agents.
         self._question = Question.QUORUM if question == Question.QUORUM else Question.READY
         self._names = names
         self._seeds = tuple(seeds)
@@ -76,7 +77,8 @@ class Search:
         """Discover the servers, and no more clients than it takes to find the named agents."""
         self._discover([replace(seed, servers_only=True) for seed in self._seeds], context)
         unknown = self._unknown_names()
-        # Without a name, the answer is about the cluster, unless there is only one agent. The clients decide that.
+        # Without a name, the question is about the cluster, unless the cluster has only one agent. If one server was
+        # found, only the list of clients can show whether that server is the only agent.
         may_be_only_agent = not self._names and len(self.agents) == 1
         if self._has_failed() or not (unknown or may_be_only_agent):
             return
@@ -84,8 +86,8 @@ class Search:
         if len(unknown) == 1 and _PLAIN_NAME.fullmatch(unknown[0]):
             name = self._without_region(unknown[0])
             self._discover([replace(seed, only_node_name=name) for seed in self._seeds], context)
-        # Read the whole list after all. The filter misses an agent whose name includes a part of its ID, and the error
-        # about an unknown name lists the known names.
+        # If a name is still unknown, read the whole list. Discovery adds a part of the ID to a duplicate node name, and
+        # the filter cannot find such a name. The message about an unknown name also needs the known names.
         if (may_be_only_agent or self._unknown_names()) and not self._has_failed():
             self._discover(self._seeds, context)
 

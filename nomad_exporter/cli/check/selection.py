@@ -42,7 +42,7 @@ def agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agent
     """Return the agents that the question is about. For the quorum, add every agent that may be a server."""
     if question != Question.QUORUM:
         return [agent for agent in agents if not names or agent.name in names]
-    # The question is about the only agent, even if that agent is a client and was not named.
+    # If there is only one agent, the question is about that agent, even if it is a client and was not named.
     if len(agents) == 1:
         return list(agents)
     return [agent for agent in agents if agent.name in names or not agent.is_client]

@@ -12,11 +12,11 @@ from nomad_exporter.base.clock import Clock, Instant
 Work = Callable[[], None]
 
 
-def run_until(deadline: Instant, clock: Clock, works: Iterable[Work], max_threads: int) -> None:
-    """Run the ``works`` on daemon threads. Return when all have ended, or at the ``deadline``."""
+def run_until(deadline: Instant, clock: Clock, functions: Iterable[Work], max_threads: int) -> None:
+    """Run the ``functions`` on daemon threads. Return when all have ended, or at the ``deadline``."""
     queue: SimpleQueue[Work] = SimpleQueue()
-    for work in works:
-        queue.put(work)
+    for function in functions:
+        queue.put(function)
     threads = []
     # If the operating system refuses a thread, the threads that have started do all the work.
     with suppress(RuntimeError):
@@ -31,5 +31,5 @@ def run_until(deadline: Instant, clock: Clock, works: Iterable[Work], max_thread
 def _run_queued(queue: SimpleQueue[Work]) -> None:
     with suppress(Empty):
         while True:
-            work = queue.get_nowait()
-            work()
+            function = queue.get_nowait()
+            function()
