@@ -21,12 +21,13 @@ from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
 from nomad_exporter.cli.options import from_context, options
 from nomad_exporter.cli.values import Value
 from nomad_exporter.config import parsers
-from nomad_exporter.config.errors import ConfigError
+from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.file import File
 from nomad_exporter.config.load import load_config, read_file
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.reasons import Question
 
@@ -183,6 +184,8 @@ def _check(
     if wait_seconds is not None:
         # Waiting does not make a credential file readable, so fail at once.
         _check_credentials(raw, file, config, agents_to_poll(question, selection.names, selection.listed))
+        if not selection.listed:
+            _require_usable_seed(raw, file, config, selection.seeds)
 
     from nomad_exporter.cli.check.result import downgrade_critical, format_json
     from nomad_exporter.cli.check.run import run_check
@@ -211,6 +214,30 @@ def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Ite
         check_credentials([config.agents[position] for position in positions], entries)
     except ConfigError as error:
         raise locate(error, raw, file) from None
+
+
+def _require_usable_seed(raw: RawSettings, file: File, config: Config, seeds: Collection[Seed]) -> None:
+    """Raise ConfigError or DocumentError if each of the ``seeds`` has a credential file that cannot be used.
+
+    One usable seed is enough to go on, because seeds can be fallbacks for each other.
+    """
+    from nomad_exporter.config.credentials import check_credentials
+
+    errors: list[ConfigError | DocumentError] = []
+    for position, seed in enumerate(config.seeds):
+        if seed not in seeds:
+            continue
+        entries = [file.seeds[position]] if file.seeds else None
+        try:
+            check_credentials([seed.agent], entries)
+        except ConfigError as error:
+            errors.append(locate(error, raw, file))
+        except DocumentError as error:
+            errors.append(error)
+        else:
+            return
+    if errors:
+        raise errors[0]
 
 
 def _print(text: str) -> None:

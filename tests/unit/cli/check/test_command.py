@@ -185,6 +185,32 @@ def test_unreadable_credential_ends_the_wait_at_once(
     assert polled == []
 
 
+def test_unreadable_credential_of_the_only_seed_ends_the_wait_at_once(
+    error_of: Callable[..., str], tmp_path: Path
+) -> None:
+    address = f"unix://{tmp_path}/api.sock"
+    file = tmp_path / "fleet.yml"
+    file.write_text(f"discover:\n- {{address: '{address}', token_file: none}}\n")
+
+    problem = "must be the path of a file with the token (No such file or directory)"
+    flags = ["--nomad.discover", f"--nomad.address={address}", f"--nomad.token-file={tmp_path}/none"]
+    assert error_of("--wait=10ms", *flags) == f"--nomad.token-file {problem}"
+    assert error_of("--wait=10ms", "--config.file", str(file)) == f"{file}:2: discover[0].token_file: {problem}"
+
+
+@pytest.mark.parametrize("other", ["- {address: 'unix://DIR/b', cluster: b}", "agents: [{address: 'unix://DIR/b'}]"])
+def test_unreadable_credential_of_a_seed_does_not_stop_a_check_that_can_ask_another_agent(
+    other: str, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    text = f"discover:\n- {{address: 'unix://DIR/a', token_file: none}}\n{other}\n"
+    file = tmp_path / "fleet.yml"
+    file.write_text(text.replace("DIR", str(tmp_path)))
+
+    check("--wait=10ms", "--config.file", str(file))
+
+    assert "not_discovered" in capsys.readouterr().out
+
+
 def test_credentials_of_agents_that_are_not_checked_do_not_matter(polled: list[Polled], tmp_path: Path) -> None:
     file = tmp_path / "fleet.yml"
     file.write_text(
