@@ -14,8 +14,8 @@ the next one. ``discoverer.py`` runs a round in every interval, and ``round.py``
 
 1. ``seeds.py`` asks each seed for its region, its ports and its servers.
 2. ``identity.py`` checks that each seed still leads to the known cluster.
-3. ``inventory.py`` reads the clients of each region.
-4. ``server_search.py`` finds the servers and the addresses of their HTTP APIs. ``servers.py`` has the result.
+3. ``client_search.py`` reads the clients of each region.
+4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
 5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
    agents stay, and ``agent_names.py`` names them. ``presence.py`` says which agents still answer their polls.
 6. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.

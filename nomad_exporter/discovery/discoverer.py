@@ -29,17 +29,18 @@ RETRY_SECONDS = 5.0
 """The longest interval while a region has no leader or has never answered, so that a new cluster is found quickly."""
 
 NEWS_SECONDS = 1.0
-"""The time from a poll that shows a change of the servers to the next round. Other polls may show more meanwhile."""
+"""The delay of the next round after a poll has shown that the servers changed. More polls can arrive meanwhile."""
 
 CLIENT_NEWS_SECONDS = 5.0
-"""The same for a change of a client. It is longer, because a large fleet replaces clients all the time."""
+"""The delay after a client has changed. It is longer, because a large fleet replaces clients all the time."""
 
 
 class Discoverer:
-    """The newest discovery of each cluster. Safe for threads.
+    """Runs the rounds of discovery, and keeps the newest discovery of each cluster. Safe for threads.
 
-    ``on_round`` is called after each round. A round runs in the context ``waiting``, so that polls go on beside it.
-    ``transport`` makes the transport to an agent that a round asks.
+    A round reads the polled agents from ``store``, and the lists of nodes from ``regions``. ``transport`` creates the
+    transport to an agent that a round asks. A round runs inside the context manager ``waiting``, so that polls go on
+    meanwhile. ``on_round`` is called after each round.
     """
 
     def __init__(
@@ -68,26 +69,31 @@ class Discoverer:
         with self._lock:
             before = self._discoveries
             self._discoveries = {}
-            for cluster, own in by_cluster(seeds).items():
-                known = before.get(cluster)
-                self._discoveries[cluster] = known if known and known.seeds == own else with_seeds(known, own)
+            for cluster, cluster_seeds in by_cluster(seeds).items():
+                discovery = before.get(cluster)
+                if discovery is None or discovery.seeds != cluster_seeds:
+                    discovery = with_seeds(discovery, cluster_seeds)
+                self._discoveries[cluster] = discovery
             return tuple(self._discoveries.values())
 
     def scheduled_poll(self, discovery: Discovery, interval: float, timeout: float) -> ScheduledPoll:
         """Return the poll that runs the rounds of a discovery. ``timeout`` is the timeout of one request."""
-        has_leaders = all(region.inventory.has_leader for region in discovery.regions.values())
+        current_interval = interval
+        if not all(region.inventory.has_leader for region in discovery.regions.values()):
+            current_interval = min(interval, RETRY_SECONDS)
         return ScheduledPoll(
             poll_name(discovery),
-            interval if has_leaders else min(interval, RETRY_SECONDS),
-            partial(self._run, discovery.cluster, interval, timeout),
+            current_interval,
+            partial(self._run_round, discovery.cluster, interval, timeout),
             target=(interval, timeout),
         )
 
-    def _run(self, cluster: str, interval: float, timeout: float, _: float) -> PollOutcome:
+    def _run_round(self, cluster: str, interval: float, timeout: float, _lateness: float) -> PollOutcome:
+        """Run one round for a cluster, and keep its result."""
         with self._lock:
             before = self._discoveries.get(cluster)
         if before is None:
-            return PollOutcome.COMPLETED
+            return PollOutcome.COMPLETED  # A reload has removed the cluster.
         polled = [entry.snapshot for entry in self._store.entries() if entry.snapshot.agent.cluster == cluster]
         context = RoundContext(
             connect=lambda agent: closing(self._transport(agent, self._credentials, self._network)),

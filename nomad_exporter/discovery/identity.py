@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
-from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext, Unanswered
+from nomad_exporter.discovery.round import MAX_SERVERS, DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import SeedInfo, ask_seed
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -72,7 +72,7 @@ def ask_seeds(before: Discovery, context: RoundContext) -> SeedAnswers:
             info = ask_seed(seed, previous, context.with_half_the_time())
             region = region or info.region
             _check_identity(info, region, before, answers, context)
-        except Unanswered as error:
+        except DiscoveryError as error:
             failure = error.failure.at(address)
             answers.failures[address] = failure
             if failure.reason is FailureReason.OTHER_AGENT:
@@ -87,7 +87,7 @@ def ask_seeds(before: Discovery, context: RoundContext) -> SeedAnswers:
 def _check_identity(
     info: SeedInfo, region: str, before: Discovery, answers: SeedAnswers, context: RoundContext
 ) -> None:
-    """Raise Unanswered unless a seed may speak for ``region``. If the region was rebuilt, note that in ``answers``."""
+    """Raise DiscoveryError unless a seed may speak for ``region``. Note a rebuilt region in ``answers``."""
     known_ids = before.regions.get(region, Region()).server_ids
     if not known_ids:
         _require_agreement(info, answers)
@@ -100,18 +100,18 @@ def _check_identity(
     # to another cluster, which must not take the place of a dead cluster.
     has_led_to_known_cluster = info.address in before.seed_infos
     if not has_led_to_known_cluster or _has_answering_server(before, region, context):
-        raise Unanswered(OTHER_CLUSTER if info.has_cluster else _NOT_JOINED)
+        raise DiscoveryError(OTHER_CLUSTER if info.has_cluster else _NOT_JOINED)
     _require_agreement(info, answers)
     answers.rebuilt_regions.add(region)
 
 
 def _require_agreement(info: SeedInfo, answers: SeedAnswers) -> None:
-    """Raise Unanswered if an earlier seed of this round has led to another cluster with the same region name."""
+    """Raise DiscoveryError if an earlier seed of this round has led to another cluster with the same region name."""
     if not (info.has_cluster and info.server_ids):
         return
     for earlier in answers.answering_seeds(info.region):
         if earlier.has_cluster and earlier.server_ids and earlier.server_ids.isdisjoint(info.server_ids):
-            raise Unanswered(_SEEDS_DISAGREE)
+            raise DiscoveryError(_SEEDS_DISAGREE)
 
 
 def _has_answering_server(discovery: Discovery, region: str, context: RoundContext) -> bool:

@@ -1,39 +1,56 @@
-"""The inventory of a region: its servers, and its clients as one agent reports them."""
+"""The inventory of a region, as values: its servers and its clients as Nomad reports them.
+
+``server_search.py`` finds the servers, and ``client_search.py`` finds the clients.
+"""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Hashable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
-from nomad_exporter.discovery.round import Ask, Unanswered
 from nomad_exporter.discovery.seeds import SeedInfo
-from nomad_exporter.discovery.servers import Servers
-from nomad_exporter.nomad.agent import Address, advertised_address
-from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Member
-from nomad_exporter.nomad.sources.node import NodeDetails, node_details
-from nomad_exporter.regions.nodes.model import DOWN, Node, Nodes
-from nomad_exporter.regions.nodes.source import NODES_INDEX, matching_nodes
+from nomad_exporter.nomad.agent import Address, Registration, advertised_address
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.models import Member, Role, ServerKey
+from nomad_exporter.nomad.sources.node import NodeDetails
+from nomad_exporter.regions.nodes.model import Node
 
-FILTER_VERSION = (1, 3)
-"""The first version of Nomad that filters nodes. Older versions ignore a filter without an error."""
 
-MAX_DOWN = 1000
-"""How many lost nodes are requested for the time of their loss, the newest first. The others are not polled."""
+class Server(NamedTuple):
+    """A server of a region."""
 
-_FILTER_REMEDY = "Correct or remove --nomad.discover-filter; nomad node status -filter EXPRESSION shows what is wrong."
-_TOO_MANY_REMEDY = (
-    "The region has more nodes than discovery reads. Set --nomad.discover-servers-only (servers_only in the file), and "
-    "list the clients that you need under agents in --config.file."
-)
-_TOO_OLD = Failure(FailureReason.STATUS, "a filter requires Nomad 1.3 or later on all servers", remedy=_FILTER_REMEDY)
-_BEHIND = Failure(
-    FailureReason.STATUS, "the server is behind another one", remedy="Check its disk (df -h) and its log."
-)
+    member: Member
+    address: Address | None
+    """The address of the server's HTTP API, which may be a guess; None if no address is usable."""
 
-_FAILURES_OF_ONE_NODE = (FailureReason.DECODE, FailureReason.TOO_LARGE)
-"""The failures that a node can cause by what it registers. They must not keep other nodes from being found."""
+
+@dataclass(frozen=True, slots=True)
+class Servers:
+    """The servers of a region."""
+
+    by_name: Mapping[str, Server] = field(default_factory=dict)
+    """The servers whose names are known, by their names in gossip."""
+    voters: frozenset[ServerKey] = frozenset()
+    """The voters of the Raft configuration, including the voters that gossip lacks."""
+
+    @property
+    def members(self) -> list[Member]:
+        """The servers as members of gossip."""
+        return [server.member for server in self.by_name.values()]
+
+    def has_voter(self, registration: Registration) -> bool:
+        """Return whether the Raft configuration has this server as a voter."""
+        return not self.voters.isdisjoint(registration.server_keys)
+
+
+class CacheKey(NamedTuple):
+    """What a list of nodes depends on. The list is read again only when this changes."""
+
+    raft_index: int
+    """The index that the servers report for the list."""
+    rules: Hashable
+    """The ``SeedInfo.rules`` by which the list was read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,15 +63,18 @@ class Clients:
     needs_address_lookup: frozenset[str] = frozenset()
     """The IDs of the nodes that may have another port or scheme than the seed."""
     details: Mapping[Node, NodeDetails] = field(default_factory=dict)
-    cache_key: tuple[int, Hashable] | None = None
-    """The index of the list, and the rules by which it was read. The list is read again only when this changes."""
+    """The answers to the requests for single nodes. A node that changes is a new key, and is requested again."""
+    cache_key: CacheKey | None = None
+    """None if the list has not been read, or if the servers reported no index for it."""
 
     def address(self, node: Node, seed: SeedInfo) -> Address | None:
         """Return the address of a node's HTTP API; None if it has no usable address, or if that is not known yet."""
         if node.id in self.needs_address_lookup:
-            return self.details[node].address if node in self.details else None
-        usual = Address(seed.advertised.scheme, node.address, seed.advertised.port)
-        return advertised_address(usual.scheme, usual.host_port)
+            details = self.details.get(node)
+            return details.address if details else None
+        # The list of nodes has only the host, which the node has chosen itself. advertised_address validates the host.
+        unchecked = Address(seed.advertised.scheme, node.address, seed.advertised.port)
+        return advertised_address(unchecked.scheme, unchecked.host_port)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,108 +84,37 @@ class Inventory:
     servers: Servers = field(default_factory=Servers)
     clients: Clients = field(default_factory=Clients)
     has_leader: bool = False
+    """Whether the server that reported the clients knew a leader."""
     failure: Failure | None = None
     """Why a part of the inventory is missing or out of date."""
 
     @property
     def is_current(self) -> bool:
-        """Whether the inventory can show that an agent is gone. Without a leader, no state of a node changes."""
+        """Whether the inventory can show that an agent is gone. Without a leader, no node changes its status."""
         return self.has_leader and not self.failure
 
 
-def read_clients(
-    ask: Ask, seed: SeedInfo, gossip: Iterable[Member], before: Clients, polled: Nodes | None
-) -> Inventory:
-    """Ask one agent for the clients, and return an inventory without servers.
-
-    The list of nodes is not read if it has not changed since ``before``, or if it was ``polled`` recently. Raises
-    Unanswered unless the agent tells at least whether there is a leader.
-    """
-    head: Nodes = ask(NODES_INDEX)
-    if seed.seed.servers_only:
-        return Inventory(has_leader=head.has_leader)
-    try:
-        clients = _read_nodes(ask, seed, gossip, head, before, polled)
-    except Unanswered as error:
-        failure = error.failure
-        if failure.reason is FailureReason.TOO_LARGE:
-            failure = replace(failure, remedy=_TOO_MANY_REMEDY)
-        return Inventory(clients=before, has_leader=head.has_leader, failure=failure)
-    details, details_failure = _read_details(ask, clients)
-    return Inventory(clients=replace(clients, details=details), has_leader=head.has_leader, failure=details_failure)
+def server_registration(member: Member) -> Registration:
+    """Return what gossip reports about a server."""
+    return Registration(
+        Role.SERVER,
+        member.id,
+        member.name,
+        status=member.status,
+        rpc_address=member.address,
+        datacenter=member.datacenter,
+        version=member.build,
+    )
 
 
-def _read_nodes(
-    ask: Ask, seed: SeedInfo, gossip: Iterable[Member], head: Nodes, before: Clients, polled: Nodes | None
-) -> Clients:
-    index = polled.index if polled else head.index
-    if head.has_leader and (index or 0) > (head.index or 0):
-        raise Unanswered(_BEHIND)
-    cache_key = None if index is None else (index, seed.rules)
-    # Without a leader, a server that has restarted knows only the nodes of its last snapshot.
-    is_older = before.cache_key and not head.has_leader and (index or 0) < before.cache_key[0]
-    if is_older or (cache_key and cache_key == before.cache_key):
-        return before
-    # In a busy cluster, the index moves although no node changes. The servers then need not apply the filters again.
-    if polled and polled.listed is before.nodes and before.cache_key and before.cache_key[1] == seed.rules:
-        return replace(before, cache_key=cache_key)
-    can_filter = all(_version(server) >= FILTER_VERSION for server in gossip if server.status == "alive")
-    if seed.seed.filter and not can_filter:
-        raise Unanswered(_TOO_OLD)
-    only_name = seed.seed.only_node_name if can_filter else ""
-    # The filter comes first. With a wrong filter, the whole list would otherwise be read in vain in every round.
-    selected = _matching(ask, _with_name(seed.seed.filter, only_name)) if seed.seed.filter else None
-    nodes: tuple[Node, ...] = (polled or ask(matching_nodes(_with_name("", only_name)))).listed
-    everyone = frozenset(node.id for node in nodes)
-    needs_lookup = _matching(ask, _with_name(_has_other_port(seed), only_name)) if can_filter else everyone
-    return Clients(nodes, everyone if selected is None else selected, needs_lookup, before.details, cache_key)
-
-
-def _has_other_port(seed: SeedInfo) -> str:
-    """Return the filter for the nodes that have another port or scheme than the seed."""
-    # The list of nodes has no ports, but a filter sees the whole node.
-    has_tls = str(seed.advertised.scheme == "https").lower()
-    return f'not (HTTPAddr matches ":{seed.advertised.port}$") or TLSEnabled != {has_tls}'
-
-
-def _with_name(expression: str, name: str) -> str:
-    """Return a filter that is limited to the nodes with this name; an empty name sets no limit."""
-    if not name:
-        return expression
-    has_name = f'Name == "{name}"'
-    return f"{has_name} and ({expression})" if expression else has_name
-
-
-def _version(server: Member) -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"[0-9]+", server.build)[:2]))
-
-
-def _matching(ask: Ask, expression: str) -> frozenset[str]:
-    """Return the IDs of the nodes that match a filter. Raises Unanswered."""
-    try:
-        return frozenset(node.id for node in ask(matching_nodes(expression)).listed)
-    except Unanswered as error:
-        if error.failure.status != 400:
-            raise
-        failure = replace(error.failure, detail=f"HTTP 400 for the filter {expression}", remedy=_FILTER_REMEDY)
-        raise Unanswered(failure) from None
-
-
-def _read_details(ask: Ask, clients: Clients) -> tuple[Mapping[Node, NodeDetails], Failure | None]:
-    """Request each node that is lost or needs an address lookup, unless it has not changed since it was requested.
-
-    After a failure, return the details that are known so far. The next round goes on from there.
-    """
-    selected = [node for node in clients.nodes if node.id in clients.selected]
-    without_address = [node for node in selected if node.id in clients.needs_address_lookup and node.status != DOWN]
-    lost = sorted((node for node in selected if node.is_lost), key=lambda node: -node.modify_index)
-    wanted = without_address + lost[:MAX_DOWN]
-    details = {node: clients.details[node] for node in wanted if node in clients.details}
-    for node in wanted:
-        try:
-            details[node] = details.get(node) or ask(node_details(node.id))
-        except Unanswered as error:
-            if error.failure.reason not in _FAILURES_OF_ONE_NODE and error.failure.status != 404:
-                return details, error.failure
-            details[node] = NodeDetails()
-    return details, None
+def client_registration(node: Node) -> Registration:
+    """Return what the list of nodes reports about a client."""
+    return Registration(
+        Role.CLIENT,
+        node.id,
+        node.name,
+        status=node.status,
+        datacenter=node.datacenter,
+        pool=node.pool,
+        version=node.version,
+    )

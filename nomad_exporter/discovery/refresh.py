@@ -1,17 +1,19 @@
-"""One round of discovery: asks the seeds of a cluster who they are, then one agent of each region for its inventory."""
+"""One round of discovery: ask the seeds of a cluster who they are, then ask each region for its inventory."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
+from nomad_exporter.discovery.client_search import read_clients
 from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions
 from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
-from nomad_exporter.discovery.inventory import Clients, Inventory, read_clients
-from nomad_exporter.discovery.presence import find_presence
+from nomad_exporter.discovery.inventory import Clients, Inventory
+from nomad_exporter.discovery.presence import Presence, find_presence
 from nomad_exporter.discovery.roster import next_roster
-from nomad_exporter.discovery.round import RoundContext, Unanswered
+from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.discovery.server_search import ServerSearch
 from nomad_exporter.nomad.agent import Agent
@@ -24,118 +26,158 @@ from nomad_exporter.regions.nodes.model import Nodes
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 
 
+class _AgentReport(NamedTuple):
+    """What one agent has reported about its region."""
+
+    gossip: Sequence[Member]
+    inventory: Inventory
+    """The clients. The servers are still missing, because they are not taken from one agent alone."""
+
+
 def refresh(before: Discovery, context: RoundContext) -> Discovery:
-    """Return the discovery after one more round. Whatever fails, nothing that was found is lost."""
-    seeds = ask_seeds(before, context)
+    """Return the discovery after one more round. If a region cannot be read, it keeps the agents that it had."""
+    answers = ask_seeds(before, context)
     regions = {}
-    for name in region_names(before.seeds, seeds.infos.values()):
-        region = before.regions.get(name, Region())
-        if not any(info.region == name for info in seeds.infos.values()):
-            region = Region()  # Its agents had the settings of a seed that now leads to another region.
-        elif name in seeds.rebuilt_regions:
-            # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
-            region = replace(region, inventory=replace(region.inventory, clients=Clients()))
+    for name in region_names(before.seeds, answers.infos.values()):
+        region = _still_valid_region(before, name, answers)
         try:
-            regions[name] = _next_region(before, name, region, seeds, context)
-        except Unanswered as error:
-            failure = seeds.conflicts.get(name, error.failure)
+            regions[name] = _next_region(before, name, region, answers, context)
+        except DiscoveryError as error:
+            # A seed that leads to another cluster explains more than any failure that follows from it.
+            failure = answers.conflicts.get(name, error.failure)
             regions[name] = replace(region, inventory=replace(region.inventory, failure=failure))
-    rebuilds = before.rebuilds + len(seeds.rebuilt_regions)
-    return with_admissions(Discovery(before.seeds, seeds.infos, regions, seeds.failures, rebuilds), before)
+    rebuilds = before.rebuilds + len(answers.rebuilt_regions)
+    after = Discovery(before.seeds, answers.infos, regions, answers.failures, rebuilds)
+    return with_admissions(after, before)
 
 
-def _next_region(before: Discovery, name: str, region: Region, seeds: SeedAnswers, context: RoundContext) -> Region:
-    """Return a region with a new inventory. Raises Unanswered if no agent tells at least its servers."""
-    infos = [info for info in seeds.infos.values() if info.region == name]
-    if not infos:
-        raise Unanswered(_failure_of_own_seed(before, name, seeds))
-    if name in seeds.conflicts and not region.server_ids:
-        raise Unanswered(seeds.conflicts[name])  # Nothing shows which of the clusters is meant.
-    answering = [info for info in infos if info.address not in seeds.failures]
-    own_ids = region.server_ids.union(*(info.server_ids for info in answering))
-    candidates = [info.seed.agent for info in answering] + _servers_besides_seeds(before, name, infos, context)
-    try:
-        gossip, inventory = _best_inventory(candidates, infos[0], region, own_ids, context)
-    except Unanswered:
-        # The user has configured the seeds, so the failure of a seed says more than that of another server.
-        if not answering:
-            raise Unanswered(seeds.failures[infos[0].address]) from None
-        raise
+def _still_valid_region(before: Discovery, name: str, answers: SeedAnswers) -> Region:
+    """Return what was known of a region, without the parts that the new answers of the seeds have made invalid."""
+    if not answers.infos_of(name):
+        # If the region had agents, they had the settings of a seed that now leads to another region.
+        return Region()
+    region = before.regions.get(name, Region())
+    if name in answers.rebuilt_regions:
+        # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
+        return replace(region, inventory=replace(region.inventory, clients=Clients()))
+    return region
+
+
+def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnswers, context: RoundContext) -> Region:
+    """Return a region with a new inventory and a new roster. Raises DiscoveryError if no agent reports its servers."""
+    _require_usable_seed(before, name, region, answers)
     presence = find_presence(context.polled)
+    inventory = _read_inventory(before, name, region, answers, presence, context)
+    now = context.clock()
+    first_seed = answers.infos_of(name)[0]
+    roster = next_roster(region.roster, inventory, first_seed, presence, now.wall)
+    # A seed that leads to another cluster fails the round. But the known servers have kept the roster up to date.
+    if name in answers.conflicts:
+        inventory = replace(inventory, failure=answers.conflicts[name])
+    last_success = region.last_success if inventory.failure else now
+    return Region(inventory, roster, last_success)
+
+
+def _require_usable_seed(before: Discovery, name: str, region: Region, answers: SeedAnswers) -> None:
+    """Raise DiscoveryError if no seed has ever answered for a region, or if it is not clear which cluster is meant."""
+    if not answers.infos_of(name):
+        configured_for_region = [seed for seed in before.seeds if seed.agent.region == name]
+        seeds = configured_for_region or before.seeds
+        raise DiscoveryError(answers.failures[seeds[0].agent.address])
+    if name in answers.conflicts and not region.server_ids:
+        # The seeds lead to different clusters, and no known server shows which of them is meant.
+        raise DiscoveryError(answers.conflicts[name])
+
+
+def _read_inventory(
+    before: Discovery, name: str, region: Region, answers: SeedAnswers, presence: Presence, context: RoundContext
+) -> Inventory:
+    """Read the clients of a region from one agent, and then search for its servers. Raises DiscoveryError."""
+    seeds = answers.infos_of(name)
+    answering_seeds = answers.answering_seeds(name)
+    own_ids = region.server_ids
+    for seed in answering_seeds:
+        own_ids |= seed.server_ids
+
+    candidates = _agents_to_ask(before, name, answers, context)
+    try:
+        report = _best_report(candidates, seeds[0], region.inventory.clients, own_ids, context)
+    except DiscoveryError:
+        if not answering_seeds:
+            # The user has configured the seed, so its failure says more than the failure of a discovered server.
+            raise DiscoveryError(answers.failures[seeds[0].address]) from None
+        raise
+
     search = ServerSearch(
-        seeds=infos,
-        seed_answers=[info.answer for info in answering],
+        seeds=seeds,
+        seed_answers=[seed.answer for seed in answering_seeds],
         previous=region.inventory.servers,
-        own_ids=own_ids | server_identifiers(gossip),
+        own_ids=own_ids | server_identifiers(report.gossip),
         presence=presence,
         context=context,
     )
-    inventory = replace(inventory, servers=search.run(gossip))
-    now = context.clock()
-    roster = next_roster(region.roster, inventory, infos[0], presence, now.wall)
-    # A seed that leads elsewhere is a failure, but the known servers keep the roster up to date.
-    inventory = replace(inventory, failure=seeds.conflicts.get(name, inventory.failure))
-    return Region(inventory, roster, region.last_success if inventory.failure else now)
+    return replace(report.inventory, servers=search.run(report.gossip))
 
 
-def _servers_besides_seeds(
-    discovery: Discovery, region: str, seeds: Sequence[SeedInfo], context: RoundContext
-) -> list[Agent]:
-    """Return the known servers of a region that a round can ask after the seeds."""
-    seed_addresses = {seed.address for seed in seeds}
-    return [agent for _, agent in known_servers(discovery, region, context) if agent.address not in seed_addresses]
+def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: RoundContext) -> list[Agent]:
+    """Return the seeds that have just answered for a region, and then its known servers that are no seeds."""
+    agents = [info.seed.agent for info in answers.answering_seeds(name)]
+    seed_addresses = {info.address for info in answers.infos_of(name)}
+    for _, agent in known_servers(before, name, context):
+        if agent.address not in seed_addresses:
+            agents.append(agent)
+    return agents
 
 
-def _failure_of_own_seed(discovery: Discovery, region: str, seeds: SeedAnswers) -> Failure:
-    """Return the failure of the first seed that is configured for a region, or else that of the first seed."""
-    own = [seed for seed in discovery.seeds if seed.agent.region == region] or discovery.seeds
-    return seeds.failures[own[0].agent.address]
+def _best_report(
+    candidates: Sequence[Agent], seed: SeedInfo, cached: Clients, own_ids: frozenset[str], context: RoundContext
+) -> _AgentReport:
+    """Ask the candidates in turn, and return the first report whose inventory is current.
 
-
-def _best_inventory(
-    candidates: Sequence[Agent], seed: SeedInfo, before: Region, own_ids: frozenset[str], context: RoundContext
-) -> tuple[Sequence[Member], Inventory]:
-    """Ask the candidates in turn, and return the gossip and the clients of the first one whose answer is current.
-
-    If no answer is current, return the first answer. Raises Unanswered if there is no answer.
+    If no inventory is current, return the first report. Raises DiscoveryError if no candidate answers.
     """
-    best: tuple[Sequence[Member], Inventory] | None = None
+    first_report = None
     failures = []
-    polled_nodes = _stored_nodes(seed.region, own_ids, context)
+    stored_nodes = _stored_nodes(seed.region, own_ids, context)
     for agent in candidates:
-        own_context = context if agent is candidates[-1] else context.with_half_the_time()
-        cached = best[1].clients if best else before.inventory.clients
+        is_last = agent is candidates[-1]
+        agent_context = context if is_last else context.with_half_the_time()
         try:
             with context.connect(agent) as wire:
-                ask = partial(own_context.ask, wire)
+                ask = partial(agent_context.ask, wire)
                 gossip = [member for member in ask(MEMBERS).members if member.region == seed.region]
                 _require_own_cluster(gossip, own_ids)
-                inventory = read_clients(ask, seed, gossip, cached, polled_nodes)
-        except Unanswered as error:
+                inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
+        except DiscoveryError as error:
             failures.append(error.failure.at(agent.address))
             continue
-        # Every other server would send the same list, which is too long.
+        # If the list of nodes is too long, every other server would send the same list.
         is_too_large = inventory.failure is not None and inventory.failure.reason is FailureReason.TOO_LARGE
         if inventory.is_current or is_too_large:
-            return gossip, inventory
-        best = best or (gossip, inventory)
-    if best is None:
-        raise Unanswered(failures[0] if failures else _NO_SERVERS)
-    return best
+            return _AgentReport(gossip, inventory)
+        if first_report is None:
+            first_report = _AgentReport(gossip, inventory)
+            cached = inventory.clients  # The next candidate need not send again what this candidate has sent.
+    if first_report:
+        return first_report
+    if failures:
+        raise DiscoveryError(failures[0])
+    raise DiscoveryError(_NO_SERVERS)
 
 
 def _require_own_cluster(gossip: Sequence[Member], own_ids: frozenset[str]) -> None:
-    """Raise Unanswered unless the gossip is that of the region. The address of a dead server may have been reused."""
+    """Raise DiscoveryError unless the gossip has a server with one of ``own_ids``, or any server if no ID is known."""
     if not gossip:
-        raise Unanswered(_NO_SERVERS)
+        raise DiscoveryError(_NO_SERVERS)
+    # Another cluster may have reused the address of a dead server.
     if own_ids and own_ids.isdisjoint(server_identifiers(gossip)):
-        raise Unanswered(OTHER_CLUSTER)
+        raise DiscoveryError(OTHER_CLUSTER)
 
 
 def _stored_nodes(region: str, own_ids: frozenset[str], context: RoundContext) -> Nodes | None:
-    """Return the list of nodes from the store of regions, if it is recent and came from a server with one of the IDs.
+    """Return the list of nodes from the store of regions, so that the round need not fetch the list again.
 
-    The round then need not fetch the list again.
+    Return None unless the list is recent and came from a server with one of ``own_ids``.
     """
     listing = context.find_nodes(region)
     if listing is None or context.clock().since(listing.answered) > context.max_age:

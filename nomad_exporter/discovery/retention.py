@@ -9,11 +9,9 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent, Roster, roster_key
-from nomad_exporter.discovery.inventory import Clients, Inventory
+from nomad_exporter.discovery.inventory import Clients, Inventory, Servers, client_registration, server_registration
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.seeds import SeedInfo
-from nomad_exporter.discovery.servers import Servers, server_registration
-from nomad_exporter.nomad.agent import Registration
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.regions.nodes.model import DOWN, Node
 
@@ -74,7 +72,7 @@ def kept_clients(
     successors = _successors_by_name(nodes, separate_machines)
 
     for node in nodes:
-        registration = _client_registration(node)
+        registration = client_registration(node)
         previous = before.get(roster_key(registration))
         is_selected = node.id in clients.selected
         address = clients.address(node, seed)
@@ -112,19 +110,6 @@ def _is_recently_lost_node(node: Node, clients: Clients, now: float) -> bool:
     """Return whether a node went down without being drained, less than ``LOST_SECONDS`` ago."""
     details = clients.details.get(node)
     return node.is_lost and details is not None and now - details.status_updated < LOST_SECONDS
-
-
-def _client_registration(node: Node) -> Registration:
-    """Return what the servers report about a client."""
-    return Registration(
-        Role.CLIENT,
-        node.id,
-        node.name,
-        status=node.status,
-        datacenter=node.datacenter,
-        pool=node.pool,
-        version=node.version,
-    )
 
 
 def kept_without_report(before: Roster, inventory: Inventory, presence: Presence) -> Iterator[DiscoveredAgent]:

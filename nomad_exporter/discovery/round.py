@@ -20,14 +20,14 @@ from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.nodes.model import Nodes
 
 Ask = Callable[[Source[Any]], Any]
-"""Polls a source of one agent, and returns the answer. Raises Unanswered."""
+"""Polls a source of one agent, and returns the answer. Raises DiscoveryError."""
 
 MAX_SERVERS = 7
 """How many servers of a region a round asks in turn."""
 
 
-class Unanswered(Exception):
-    """A request of discovery that ended in a ``failure``."""
+class DiscoveryError(Exception):
+    """A step of a round has ended in a ``failure``: a request failed, or its answer cannot be accepted."""
 
     def __init__(self, failure: Failure) -> None:
         self.failure = failure
@@ -41,18 +41,20 @@ class RoundContext:
     """What one round of discovery works with. Durations are in seconds."""
 
     connect: Callable[[Agent], AbstractContextManager[Wire]]
+    """Opens a transport to an agent, and closes it at the end of the ``with`` block."""
     clock: Clock
     timeout: float
     """The timeout of one request."""
     deadline: Instant
+    """When the last request must have ended."""
     listed: Sequence[Agent] = ()
     """The agents of the cluster that the configuration lists."""
     polled: Sequence[Snapshot] = ()
     """The monitored agents of the cluster."""
     find_nodes: Callable[[str], Listing[Nodes] | None] = lambda _: None
-    """Returns the list of nodes of a region of this cluster from the store of regions, given the region's name."""
+    """Takes the name of a region of this cluster, and returns its list of nodes from the store of regions."""
     max_age: float = 0.0
-    """How old that list may be for the round to use it."""
+    """How old a list from ``find_nodes`` may be for the round to use it."""
 
     @cached_property
     def listed_agents(self) -> ListedAgents:
@@ -62,19 +64,21 @@ class RoundContext:
     def with_half_the_time(self) -> RoundContext:
         """Return the context with half of its remaining time, so that an agent that hangs leaves time for others."""
         now = self.clock()
-        return replace(self, deadline=now + self.deadline.since(now) / 2)
+        seconds_left = self.deadline.since(now)
+        return replace(self, deadline=now + seconds_left / 2)
 
     def ask(self, wire: Wire, source: Source[Any]) -> Any:
-        """Return the answer of an agent. Raises Unanswered."""
+        """Request a source from the agent behind ``wire``, and return the answer. Raises DiscoveryError."""
 
         def send(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
             if seconds <= 0:
                 return _NO_TIME_LEFT
             return wire.get(path, min(seconds, self.timeout), body_limit, accepts_gzip=accepts_gzip)
 
-        outcome = source.poll(send, self.clock, self.deadline.since(self.clock()))
+        seconds_left = self.deadline.since(self.clock())
+        outcome = source.poll(send, self.clock, seconds_left)
         if isinstance(outcome, Failure):
-            raise Unanswered(outcome)
+            raise DiscoveryError(outcome)
         return outcome
 
     def identify(self, agent: Agent) -> AgentSelf | Failure:
@@ -82,6 +86,6 @@ class RoundContext:
         try:
             with self.connect(agent) as wire:
                 answer: AgentSelf = self.with_half_the_time().ask(wire, SELF)
-        except Unanswered as error:
+        except DiscoveryError as error:
             return error.failure
         return answer

@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
-from nomad_exporter.discovery.round import RoundContext, Unanswered
+from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.trust import Refusal, Seed, admit, certificate_name
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -80,7 +80,7 @@ def server_identifiers(servers: Iterable[Member | RaftServer]) -> frozenset[str]
 
 
 def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> SeedInfo:
-    """Ask a seed for its region, its ports and its servers. Raises Unanswered.
+    """Ask a seed for its region, its ports and its servers. Raises DiscoveryError.
 
     ``previous`` is what the seed answered in an earlier round. It has the TLS server name that worked then.
     """
@@ -88,11 +88,11 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
     agent, answer = _ask_self(first_attempt, context)
     advertised = advertised_address("https" if answer.tls_http else "http", answer.http_address)
     if advertised is None or not answer.region:
-        raise Unanswered(_NO_REGION_OR_ADDRESS)
+        raise DiscoveryError(_NO_REGION_OR_ADDRESS)
     if agent.region and agent.region != answer.region:
         detail = f"the agent is not in the region {agent.region}"
         remedy = "Correct the region or the address of the seed."
-        raise Unanswered(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
+        raise DiscoveryError(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
     with context.connect(agent) as wire:
         members = context.ask(wire, MEMBERS).members
     return SeedInfo(
@@ -114,7 +114,7 @@ def _port_offset(http_address: Address, answer: AgentSelf) -> int:
 
 
 def _ask_self(agent: Agent, context: RoundContext) -> tuple[Agent, AgentSelf]:
-    """Request ``self``. Return the agent with the TLS server name that worked, and its answer. Raises Unanswered."""
+    """Return the agent with the TLS server name that worked, and its answer to ``self``. Raises DiscoveryError."""
     # Nomad's certificates usually lack the address. So unless a name is configured, try the name of each role, too.
     attempts = [agent]
     if not agent.tls.server_name:
@@ -126,8 +126,8 @@ def _ask_self(agent: Agent, context: RoundContext) -> tuple[Agent, AgentSelf]:
         try:
             with context.connect(attempt) as wire:
                 return attempt, context.ask(wire, SELF)
-        except Unanswered as error:
+        except DiscoveryError as error:
             if not error.failure.is_wrong_name:
                 raise
             failures.append(error.failure)
-    raise Unanswered(failures[0])
+    raise DiscoveryError(failures[0])

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 
 from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.discovery.inventory import Server, Servers, server_registration
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.round import MAX_SERVERS, RoundContext
 from nomad_exporter.discovery.seeds import DEFAULT_PORT_OFFSET, SeedInfo
-from nomad_exporter.discovery.servers import Server, Servers, server_registration
 from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, is_same_server, server_key

@@ -10,7 +10,7 @@ from nomad_exporter.app import open_files
 from nomad_exporter.base import credential_files, durations, log_queue, repeats
 from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
-from nomad_exporter.discovery import discoverer, inventory
+from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.metrics import page, render
 from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
 from nomad_exporter.nomad import raft_configuration, stats
@@ -74,7 +74,9 @@ LIMITS = (
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
     Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
     Limit(
-        "lost nodes of a region that discovery polls", f"{inventory.MAX_DOWN:,}", "those that were lost first are not"
+        "lost nodes of a region that discovery polls",
+        f"{client_search.MAX_LOST_NODES:,}",
+        "those that were lost first are not",
     ),
     Limit(
         "time for one discovery of a cluster",

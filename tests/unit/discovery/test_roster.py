@@ -7,12 +7,11 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.discovery.discovered_agent import SUCCESSION_SECONDS
-from nomad_exporter.discovery.inventory import Clients, Inventory
+from nomad_exporter.discovery.inventory import Clients, Inventory, Server, Servers
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.retention import LOST_SECONDS
 from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.seeds import SeedInfo
-from nomad_exporter.discovery.servers import Server, Servers
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails
