@@ -35,9 +35,9 @@ def select_agents(site: Site, request: Request) -> Entries:
     Raises HTTPError for an unknown agent, and for a name that is ambiguous because ``?cluster`` is missing.
     """
     names = request.query_params.get("agent")
+    clusters = request.query_params.get("cluster", ())
     if not names:
         return site.store.entries()
-    clusters = request.query_params.get("cluster", ())
     return tuple([_require_agent(site, name, clusters) for name in dict.fromkeys(names)])
 
 
