@@ -53,8 +53,8 @@ class SimulatedTransport:
         *unused: object,
         loop: Loop,
         datacenter: Datacenter,
-        on_token: Callable[[str], None],
-        on_answer: Callable[[Answer], None],
+        on_token: Callable[[str], None] = lambda _: None,
+        on_answer: Callable[[Answer], None] = lambda _: None,
     ) -> None:
         self.agent = agent
         self.closures = 0

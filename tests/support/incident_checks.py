@@ -5,13 +5,17 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from nomad_sim.incidents.scenario import Expectation, Match, Role, SampleExpectation
+from nomad_sim.incidents.expectations import poll_failing
+from nomad_sim.incidents.scenario import Expectation, Match, Role, SampleExpectation, Step
 from tests.support.scraping import QUESTIONS, Page, parse_page
 
 Get = Callable[[str], tuple[int, str]]
 """Returns the status and the body of the exporter's response to a path and a query."""
+
+Findings = Mapping[str, Mapping[str, Any]]
+"""The JSON object of the command ``check`` about each agent, by the agent's name."""
 
 YES_REASONS = frozenset({"ok", "not_a_voter"})
 """The expected reasons that come with the status 200. All other expected reasons come with 503."""
@@ -87,3 +91,36 @@ def _matches(sample: SampleExpectation, values: list[float], first_values: list[
     if sample.match is Match.EQUALS:
         return sample.value in values
     return sum(values) - sum(first_values) >= sample.value
+
+
+def compare_with_check(step: Step, roles: Mapping[Role, Names], check: Callable[[str], Findings]) -> None:
+    """Assert that the command ``check``, which polls the agents itself, finds the lasting verdicts of a step."""
+    findings = {question: check(question) for question in QUESTIONS}
+    for expectation in step.expectations:
+        if expectation.transient:
+            continue
+        for question, (field, expected) in _expected_of_check(expectation).items():
+            for role in expectation.roles:
+                finding = findings[question][roles[role].agent]
+                assert finding[field] == expected, f"{field} of check {question} must be {expected} (got {finding})"
+
+
+def _expected_of_check(expectation: Expectation) -> dict[str, tuple[str, object]]:
+    """Return a field of the finding of ``check`` and its expected value, by question.
+
+    A check knows no earlier answers of an agent. docs/health.md states the differences that follow from this.
+    """
+    expected: dict[str, tuple[str, object]] = {}
+    if expectation.live:
+        expected["live"] = ("reason", expectation.live)
+
+    is_token_rejected = poll_failing("self", "unauthorized") in expectation.samples
+    if expectation.ready:
+        expected["ready"] = ("reason", "poll_error" if is_token_rejected else expectation.ready)
+
+    # A check of the quorum polls no clients, and cannot notice a hanging state machine.
+    if expectation.quorum not in ("", "not_a_voter", "insufficient_evidence"):
+        is_answering = expectation.ready not in ("unresponsive", "poll_error")
+        # The reason for a no can differ, because a check cannot tell which voter a silent agent is.
+        expected["quorum"] = ("ok", is_answering and expectation.quorum == "ok")
+    return expected

@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from itertools import product, takewhile
-from typing import Any
+from functools import partial
+from itertools import takewhile
 
 import pytest
 
 from nomad_sim.incidents.catalogue import INCIDENTS
-from nomad_sim.incidents.scenario import SERVERS, Incident, Role, Step
+from nomad_sim.incidents.scenario import Incident, Role, Step
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import run
-from tests.support.incident_checks import Names, Observation, observe, unmet_parts
-from tests.support.scraping import QUESTIONS, Page
+from tests.support.incident_checks import Findings, Names, Observation, compare_with_check, observe, unmet_parts
+from tests.support.scraping import Page
 from tests.support.waiting import PATIENCE, eventually, eventually_equal
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
@@ -84,26 +84,12 @@ def wait_for_expectations(demo: Demo, step: Step, roles: Mapping[Role, Names], f
     eventually_equal(unmet, [], LONG_PATIENCE)
 
 
-def check(demo: Demo, question: str) -> Mapping[str, Mapping[str, Any]]:
+def check(demo: Demo, question: str) -> Findings:
     """Return the finding about each agent of the command ``check``, which polls the agents itself."""
     result = run("check", "--config.file", demo.config_file, "--timeout", CHECK_TIMEOUT, "--json", question)
     findings = json.loads(result.stdout)["agents"]
     assert (result.returncode == 0) is all(finding["ok"] for finding in findings)
     return {finding["agent"]: finding for finding in findings}
-
-
-def compare_with_check(demo: Demo, step: Step, roles: Mapping[Role, Names]) -> None:
-    """Assert that the command ``check`` also finds what a step expects."""
-    findings = {question: check(demo, question) for question in QUESTIONS}
-    for expectation in step.expectations:
-        for role, (question, reason) in product(expectation.roles, expectation.reasons.items()):
-            agent = roles[role].agent
-            if question != "quorum":
-                assert findings[question][agent]["reason"] == reason
-            elif role in SERVERS and expectation.ready == "ok":
-                # The exporter knows a failed server from its earlier answers, but a single check does not.
-                # So only the servers that work are compared, and the reason of a no may differ.
-                assert findings[question][agent]["ok"] is (reason == "ok")
 
 
 @pytest.mark.parametrize("name", [*WITH_TLS, *END_TO_END])
@@ -117,7 +103,7 @@ def test_exporter_meets_expectations_of_incident(name: str) -> None:
         for number, step in enumerate(incident.steps, 1):
             roles = run_step(demo, incident, number)
             wait_for_expectations(demo, step, roles, first_page)
-            compare_with_check(demo, step, roles)
+            compare_with_check(step, roles, partial(check, demo))
 
 
 def is_progress(line: str) -> bool:

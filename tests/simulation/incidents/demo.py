@@ -23,8 +23,9 @@ from tests.simulation.configuration import load_file
 from tests.simulation.datacenter import Datacenter
 from tests.simulation.exporter import respond, simulated_runtime
 from tests.simulation.history import History
+from tests.simulation.incidents.check import run_check
 from tests.simulation.loop import Loop
-from tests.support.incident_checks import Names
+from tests.support.incident_checks import Findings, Names
 from tests.support.sim_requests import MONITOR
 
 
@@ -37,11 +38,12 @@ class SimulatedDemo:
         self.cluster = Cluster(layout.setups(options, None), Timing(), options.seed, 0.0)
         self.cluster.advance(CLUSTER_AGE_SECONDS)
         datacenter = Datacenter(History(chance=options.seed), self.cluster)
+        self._api = datacenter.api
         self._loop = Loop(self.now, datacenter.advance)
 
-        self._server = _ServerWithoutSockets(datacenter.api, lambda: self.now, {EXPORTER_TOKEN: MONITOR})
+        self._server = _ServerWithoutSockets(self._api, lambda: self.now, {EXPORTER_TOKEN: MONITOR})
         self._server.on_change = self._reload_exporter
-        self._runner = IncidentRunner(self._server, datacenter.api, options.pace, print)
+        self._runner = IncidentRunner(self._server, self._api, options.pace, print)
 
         runtime = simulated_runtime(self._loop, datacenter)
         self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
@@ -73,6 +75,10 @@ class SimulatedDemo:
         """Return the status and the body of the exporter's response to a path and a query."""
         response = respond(self._exporter, self._loop, target)
         return response.status_code, response.body.decode()
+
+    def check(self, question: str) -> Findings:
+        """Return what the command ``check`` finds with the exporter's configuration. No time passes."""
+        return run_check(self._api, self._load_config(), question)
 
     def stop(self) -> None:
         """End the exporter with all its requests."""

@@ -12,7 +12,7 @@ from nomad_sim.run import INCIDENT_DELAY
 from tests.simulation.incidents.demo import SimulatedDemo
 from tests.simulation.incidents.safety import Safety
 from tests.simulation.limits import OBSERVATION_INTERVAL
-from tests.support.incident_checks import Names, observe, unmet_parts
+from tests.support.incident_checks import Names, compare_with_check, observe, unmet_parts
 
 
 def play_incident(incident: Incident, folder: Path, seed: int = 1) -> None:
@@ -47,6 +47,7 @@ class _Play:
             began = self._demo.now
             try:
                 self._watch(step, roles)
+                compare_with_check(step, roles, self._demo.check)
             except AssertionError as error:
                 error.add_note(f"This was {self._demo.now - began:g} seconds after step {number} began.")
                 raise

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from nomad_sim.incidents.catalogue import INCIDENTS
+from nomad_sim.incidents.expectations import kill, not_yet_voter
+from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
 from tests.simulation.incidents.play import play_incident
 
 pytestmark = [
@@ -21,3 +24,23 @@ WITHOUT_TLS = [name for name, incident in INCIDENTS.items() if not incident.requ
 @pytest.mark.parametrize("name", WITHOUT_TLS)
 def test_exporter_meets_expectations_of_incident(name: str, tmp_path: Path) -> None:
     play_incident(INCIDENTS[name], tmp_path)
+
+
+def play_with(expectation: Expectation, folder: Path) -> None:
+    """Play an incident in which a follower is killed, and the exporter is expected to show ``expectation``."""
+    step = Step("A follower is killed.", (kill(Role.FOLLOWER),), (expectation,))
+    play_incident(Incident("follower-killed", "A follower is killed.", (step,)), folder)
+
+
+def test_transient_expectation_that_is_never_seen_fails(tmp_path: Path) -> None:
+    with pytest.raises(AssertionError, match="not_yet_voter"):
+        play_with(not_yet_voter(Role.FOLLOWER), tmp_path)
+
+
+def test_expectation_that_is_met_for_a_time_passes_only_if_transient(tmp_path: Path) -> None:
+    # The follower counts as live until its third failed poll.
+    still_live = Expectation((Role.FOLLOWER,), live="ok", within_polls=1)
+
+    play_with(replace(still_live, transient=True), tmp_path)
+    with pytest.raises(AssertionError, match="unresponsive"):
+        play_with(still_live, tmp_path)
