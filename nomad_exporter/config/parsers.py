@@ -68,7 +68,12 @@ def count(text: str) -> int:
 
 def limit(text: str) -> int:
     """Return a whole number, where 0 means no limit."""
-    return 0 if text == "0" else count(text)
+    if text == "0":
+        return 0
+    try:
+        return count(text)
+    except ValueError as error:
+        raise ValueError(f"{error}, or 0 for no limit") from None
 
 
 def url_path(text: str) -> str:

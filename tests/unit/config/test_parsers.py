@@ -295,6 +295,11 @@ def test_limit_may_be_zero(text: str, number: int) -> None:
     assert parsers.limit(text) == number
 
 
+def test_error_about_a_limit_mentions_zero() -> None:
+    with pytest.raises(ValueError, match=r"from 1 to 999999999, or 0 for no limit$"):
+        parsers.limit("-1")
+
+
 @pytest.mark.parametrize("text", ["ops-👩\u200d💻", "\u0645\u06cc\u200c\u0631\u0648\u062f"], ids=["emoji", "Persian"])
 def test_joined_characters_are_printable(text: str) -> None:
     assert parsers.name(text) == parsers.expression(text) == str(parsers.path(text)) == text
