@@ -24,7 +24,7 @@ from nomad_exporter.changes.log import CHECK_SECONDS, ChangeLog
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
-from nomad_exporter.discovery.discoverer import CLIENT_NEWS_SECONDS, NEWS_SECONDS, Discoverer
+from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CHANGE_SECONDS, Discoverer
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
@@ -305,7 +305,7 @@ class Exporter:
         self._schedule.hasten(poll_name(agent, SELF), 0.0, ends_backoff=True)
 
     def _hasten_discovery(self, agent: Agent) -> None:
-        seconds = CLIENT_NEWS_SECONDS if agent.is_client else NEWS_SECONDS
+        seconds = CLIENT_CHANGE_SECONDS if agent.is_client else SERVER_CHANGE_SECONDS
         for discovery in self._discoveries:
             if discovery.cluster == agent.cluster:
                 self._schedule.hasten(discovery_poll_name(discovery), seconds)

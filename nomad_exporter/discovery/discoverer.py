@@ -28,10 +28,10 @@ ROUND_SECONDS = 30.0
 RETRY_SECONDS = 5.0
 """The longest interval while a region has no leader or has never answered, so that a new cluster is found quickly."""
 
-NEWS_SECONDS = 1.0
+SERVER_CHANGE_SECONDS = 1.0
 """The delay of the next round after a poll has shown that the servers changed. More polls can arrive meanwhile."""
 
-CLIENT_NEWS_SECONDS = 5.0
+CLIENT_CHANGE_SECONDS = 5.0
 """The delay after a client has changed. It is longer, because a large fleet replaces clients all the time."""
 
 
