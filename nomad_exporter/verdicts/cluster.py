@@ -1,6 +1,7 @@
 """The state of each cluster: its servers, its clients, its voters, and whether it can lose one of them.
 
-A cluster is what shares the labels ``nomad_cluster`` and ``nomad_region``.
+A ``ClusterState`` covers the agents that share the labels ``nomad_cluster`` and ``nomad_region``. So a configured
+cluster that spans several regions has one state for each region. The servers of one state normally form one Raft group.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Verdict
 
 TOLERANT_VOTERS = 3
-"""The number of voters with which a cluster can lose one of them."""
+"""The smallest number of voters with which a cluster survives the loss of a voter."""
 
 NAME_EACH_SERVER = "Set another name for each server (name in Nomad's configuration), then restart it."
 """The remedy if several servers have one name."""
@@ -41,7 +42,7 @@ LIST_THE_SERVERS = (
 
 
 class ClusterStatus(StrEnum):
-    """The condition of a cluster: the label ``state`` of ``nomad_cluster_state``."""
+    """The condition of a cluster. The value is the label ``state`` of ``nomad_cluster_state``."""
 
     CONFLICTING = "conflicting"
     QUORUM_LOST = "quorum_lost"
@@ -63,7 +64,7 @@ CLUSTER_TONES: Mapping[ClusterStatus, Tone] = {
 }
 
 COUNTED_STATES = (AgentState.READY, AgentState.NOT_READY, AgentState.NOT_LIVE)
-"""The states by which a cluster counts its agents; an agent in an unknown state counts as not ready."""
+"""The states by which a cluster counts its agents. An agent in an unknown state counts as not ready."""
 
 
 AgentCounts = Mapping[AgentState, int]
@@ -72,18 +73,18 @@ AgentCounts = Mapping[AgentState, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterState:
-    """The state of one cluster."""
+    """The state of one cluster in one region."""
 
     name: str
     region: str
     is_polled: bool = True
     """Whether each agent was polled at some time. Only then is the cluster exported."""
     has_unpolled: bool = False
-    """Whether an agent with the same name of the cluster has not been polled yet."""
+    """Whether an agent of this cluster, in any region, has not been polled yet."""
     servers: AgentCounts | None = None
-    """None if no agent is a server."""
+    """The number of servers in each state; None if no agent is a server."""
     clients: AgentCounts | None = None
-    """None if no agent is a client."""
+    """The number of clients in each state; None if no agent is a client."""
     has_unknown_roles: bool = False
     """Whether the role of an agent is neither reported nor configured."""
     has_leader: bool = False
@@ -91,11 +92,11 @@ class ClusterState:
     is_out_of_reach: bool = False
     """Whether gossip calls a server alive, but no server has ever answered at the address that discovery guessed."""
     quorums: tuple[QuorumState, ...] = ()
-    """The states of the groups of servers that share voters: normally one, none if no Raft configuration is known."""
+    """The state of each Raft group. There is normally one group, and none if no Raft configuration is known."""
     agents: tuple[str, ...] = ()
     """The names of the servers."""
     namesakes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The names in gossip that several servers claim, each with these servers."""
+    """The names in gossip that several servers claim, each with the agent names of these servers."""
 
     @property
     def key(self) -> RegionKey:
@@ -109,8 +110,10 @@ class ClusterState:
 
     @property
     def quorum(self) -> QuorumState | None:
-        """The state of the voters; None if it is not known, or if several groups of servers share the labels."""
-        return self.quorums[0] if len(self.quorums) == 1 else None
+        """The state of the voters; None if it is not known, or if several Raft groups share the labels."""
+        if len(self.quorums) != 1:
+            return None
+        return self.quorums[0]
 
     @property
     def is_small(self) -> bool:
@@ -121,34 +124,31 @@ class ClusterState:
     @property
     def leader(self) -> Leader | None:
         """The leader of the newest term; None while no server reaches its leader."""
-        return self.quorum.elected if self.quorum and self.has_leader else None
+        if self.quorum is None or not self.has_leader:
+            return None
+        return self.quorum.elected
 
     @property
     def known_leader(self) -> str:
-        """The name of the leader for people; empty if the verdict ``quorum`` knows neither a healthy nor a hung one."""
-        is_known = self.quorum and (self.quorum.leader or self.quorum.hanging_leader)
-        return self.leader.agent if self.leader and is_known else ""
+        """The leader's name for display; empty unless the quorum state knows a healthy or a hanging leader."""
+        quorum = self.quorum
+        leader = self.leader
+        if quorum and leader and (quorum.leader or quorum.hanging_leader):
+            return leader.agent
+        return ""
 
     @property
     def status(self) -> ClusterStatus | None:
-        """The first status that applies; None for a cluster of which only clients are monitored."""
+        """The condition of the cluster; None if only its clients are monitored."""
         if self.servers is None:
             return ClusterStatus.UNKNOWN if self.has_unknown_roles else None
         if len(self.quorums) > 1:
             return ClusterStatus.CONFLICTING
-        quorum = self.quorum
-        if quorum is None:
-            return ClusterStatus.UNKNOWN if self.has_leader or self.is_out_of_reach else ClusterStatus.NO_LEADER
-        applies = {
-            ClusterStatus.CONFLICTING: quorum.has_lasting_conflict,
-            ClusterStatus.QUORUM_LOST: quorum.is_quorum_lost,
-            # A leader whose state machine hangs answers, but the cluster takes no writes.
-            ClusterStatus.NO_LEADER: not self.has_leader or quorum.hanging_leader is not None,
-            ClusterStatus.UNKNOWN: not quorum.is_current or quorum.voters_by_health[VoterHealth.UNKNOWN] > 0,
-            ClusterStatus.NO_TOLERANCE: (quorum.failure_tolerance or 0) <= 0,
-            ClusterStatus.DEGRADED: bool(quorum.lost),
-        }
-        return next((status for status in applies if applies[status]), ClusterStatus.OK)
+        if self.quorum:
+            return _status_of_group(self.quorum, self.has_leader)
+        if self.has_leader or self.is_out_of_reach:
+            return ClusterStatus.UNKNOWN
+        return ClusterStatus.NO_LEADER
 
     @property
     def is_as_planned(self) -> bool:
@@ -159,7 +159,27 @@ class ClusterState:
     def tone(self) -> Tone:
         """How bad the status is."""
         status = self.status
-        return CLUSTER_TONES[status] if status and not self.is_as_planned else Tone.OK
+        if status is None or self.is_as_planned:
+            return Tone.OK
+        return CLUSTER_TONES[status]
+
+
+def _status_of_group(quorum: QuorumState, has_leader: bool) -> ClusterStatus:
+    """Return the worst status that applies to a cluster with one Raft group."""
+    if quorum.has_lasting_conflict:
+        return ClusterStatus.CONFLICTING
+    if quorum.is_quorum_lost:
+        return ClusterStatus.QUORUM_LOST
+    # A leader whose state machine hangs still answers, but the cluster takes no writes.
+    if not has_leader or quorum.hanging_leader is not None:
+        return ClusterStatus.NO_LEADER
+    if not quorum.is_current or quorum.voters_by_health[VoterHealth.UNKNOWN] > 0:
+        return ClusterStatus.UNKNOWN
+    if (quorum.failure_tolerance or 0) <= 0:
+        return ClusterStatus.NO_TOLERANCE
+    if quorum.lost:
+        return ClusterStatus.DEGRADED
+    return ClusterStatus.OK
 
 
 def cluster_states(
@@ -169,115 +189,160 @@ def cluster_states(
     thresholds: Thresholds,
     fleet: Sequence[Snapshot] = (),
 ) -> list[ClusterState]:
-    """Return the state of each cluster, in the order of its first agent, given the evaluations of all its agents.
+    """Return the state of each cluster and region, in the order of their first agents.
 
-    ``polled`` are the names of the clusters of which every agent was polled at some time. An agent that a reload has
-    just added counts once it has been polled. The numbers of agents by state need the verdicts ``live`` and ``ready``.
-    ``fleet`` are all agents, if clients were not evaluated: the region that they report counts.
+    ``evaluations`` must include all servers. Agents are counted by state only if their evaluations have the verdicts
+    ``live`` and ``ready``. An agent that a reload has just added is counted once it has been polled.
+
+    ``polled`` are the names of the clusters whose agents have all been polled at some time.
+
+    If the clients were not evaluated, pass all agents as ``fleet``. The regions that clients report help to place the
+    servers whose region is not known.
     """
-    new = [each.snapshot.agent for each in evaluations if not each.snapshot.is_polled]
-    # Discovered clients arrive all the time, and the servers vouch for their role.
-    unpolled = {agent.cluster for agent in new if not (agent.is_discovered and agent.is_client)}
-    countable = _countable(evaluations) if new else evaluations  # Nearly always, all have been polled.
-    only_regions = _only_regions(fleet or [each.snapshot for each in countable])
-    members: dict[tuple[str, str], list[Evaluation]] = defaultdict(list)
-    for evaluation in countable:
-        members[evaluation.snapshot.agent.cluster, _region(evaluation.snapshot, only_regions)].append(evaluation)
+    unpolled_agents = [evaluation.snapshot.agent for evaluation in evaluations if not evaluation.snapshot.is_polled]
+    # Discovered clients do not count here. They arrive all the time, and the servers vouch for their role.
+    unpolled_clusters = {agent.cluster for agent in unpolled_agents if not (agent.is_discovered and agent.is_client)}
+    if unpolled_agents:
+        evaluations = _without_new_agents(evaluations)
+
+    sole_regions = _sole_regions(fleet or [evaluation.snapshot for evaluation in evaluations])
+    by_region: dict[tuple[str, str], list[Evaluation]] = defaultdict(list)
+    for evaluation in evaluations:
+        snapshot = evaluation.snapshot
+        by_region[snapshot.agent.cluster, _region_of(snapshot, sole_regions)].append(evaluation)
+
+    states = []
+    for (name, region), agents in by_region.items():
+        state = _build_state(name, region, agents, now, thresholds)
+        states.append(replace(state, is_polled=name in polled, has_unpolled=name in unpolled_clusters))
+    return states
+
+
+def _without_new_agents(evaluations: Sequence[Evaluation]) -> list[Evaluation]:
+    """Leave out the agents that have not been polled yet, unless no agent of their cluster has been polled."""
+    polled_clusters = {evaluation.snapshot.agent.cluster for evaluation in evaluations if evaluation.snapshot.is_polled}
     return [
-        replace(_build(name, region, agents, now, thresholds), is_polled=name in polled, has_unpolled=name in unpolled)
-        for (name, region), agents in members.items()
+        evaluation
+        for evaluation in evaluations
+        if evaluation.snapshot.is_polled or evaluation.snapshot.agent.cluster not in polled_clusters
     ]
 
 
-def _countable(evaluations: Sequence[Evaluation]) -> list[Evaluation]:
-    """Return the evaluations of polled agents, and of all agents of a cluster of which none has been polled."""
-    polled = {each.snapshot.agent.cluster for each in evaluations if each.snapshot.is_polled}
-    return [each for each in evaluations if each.snapshot.is_polled or each.snapshot.agent.cluster not in polled]
-
-
-def _only_regions(snapshots: Iterable[Snapshot]) -> Mapping[str, str]:
-    """Return the region of each cluster name of which exactly one region is known."""
-    regions: dict[str, set[str]] = defaultdict(set)
+def _sole_regions(snapshots: Iterable[Snapshot]) -> Mapping[str, str]:
+    """Return the region of each cluster that has exactly one known region, by the name of the cluster."""
+    regions_by_cluster: dict[str, set[str]] = defaultdict(set)
     for snapshot in snapshots:
         if snapshot.known_region:
-            regions[snapshot.agent.cluster].add(snapshot.known_region)
-    return {name: next(iter(known)) for name, known in regions.items() if len(known) == 1}
+            regions_by_cluster[snapshot.agent.cluster].add(snapshot.known_region)
+    return {cluster: regions.pop() for cluster, regions in regions_by_cluster.items() if len(regions) == 1}
 
 
-def _region(snapshot: Snapshot, only_regions: Mapping[str, str]) -> str:
+def _region_of(snapshot: Snapshot, sole_regions: Mapping[str, str]) -> str:
+    """Return the region in which an agent is counted."""
     if snapshot.known_region:
         return snapshot.known_region
-    # If the role is not known either, the agent may be all that is known of another region.
-    return only_regions.get(snapshot.agent.cluster, UNKNOWN_REGION) if snapshot.known_roles else UNKNOWN_REGION
+    if not snapshot.known_roles:
+        # Nothing is known about this agent, so it may be the only monitored agent of another region.
+        return UNKNOWN_REGION
+    return sole_regions.get(snapshot.agent.cluster, UNKNOWN_REGION)
 
 
-def _build(name: str, region: str, agents: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> ClusterState:
-    roles = [each.snapshot.known_roles for each in agents]
-    servers, clients = (
-        [each for each, own in zip(agents, roles, strict=True) if role in own] for role in (Role.SERVER, Role.CLIENT)
-    )
-    # The last answer of a lost server may describe a cluster that has since been rebuilt.
-    present = [each for each in servers if not (each.snapshot.agent.is_discovered and is_lost(each.snapshot))]
-    quorums = _distinct_quorums(present) or _distinct_quorums(servers)
+def _build_state(
+    name: str, region: str, agents: Sequence[Evaluation], now: Instant, thresholds: Thresholds
+) -> ClusterState:
+    servers = []
+    clients = []
+    has_unknown_roles = False
+    for agent in agents:
+        roles = agent.snapshot.known_roles
+        if Role.SERVER in roles:
+            servers.append(agent)
+        if Role.CLIENT in roles:
+            clients.append(agent)
+        if not roles:
+            has_unknown_roles = True
+
+    # The last answer of a lost server may describe a cluster that has since been rebuilt. So use the lost servers only
+    # if no other server has a quorum state.
+    present_servers = [server for server in servers if not _is_discovered_and_lost(server.snapshot)]
+    quorums = _distinct_quorums(present_servers) or _distinct_quorums(servers)
+    snapshots = [server.snapshot for server in servers]
     return ClusterState(
         name=name,
         region=region,
-        servers=_count(servers),
-        clients=_count(clients),
-        has_unknown_roles=not all(roles),
-        has_leader=any(is_healthy(each.snapshot, now, thresholds) for each in servers),
-        is_out_of_reach=_is_out_of_reach([each.snapshot for each in servers]),
+        servers=_count_by_state(servers),
+        clients=_count_by_state(clients),
+        has_unknown_roles=has_unknown_roles,
+        has_leader=any(is_healthy(snapshot, now, thresholds) for snapshot in snapshots),
+        is_out_of_reach=_is_out_of_reach(snapshots),
         quorums=quorums,
-        agents=tuple(each.snapshot.agent.name for each in servers),
-        namesakes=_find_namesakes(each.snapshot for each in servers),
+        agents=tuple(snapshot.agent.name for snapshot in snapshots),
+        namesakes=_find_namesakes(snapshots),
     )
 
 
+def _is_discovered_and_lost(server: Snapshot) -> bool:
+    return server.agent.is_discovered and is_lost(server)
+
+
 def _distinct_quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:
+    """Return one quorum state for each Raft group of these servers."""
     states = [server.quorum_state for server in servers if server.quorum_state]
-    return tuple({state.agents: state for state in states}.values())
+    states_by_agents = {state.agents: state for state in states}
+    return tuple(states_by_agents.values())
 
 
 def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
-    return not any(server.roles for server in servers) and any(map(may_listen_elsewhere, servers))
+    has_any_answered = any(server.roles for server in servers)
+    return not has_any_answered and any(may_listen_elsewhere(server) for server in servers)
 
 
 def _find_namesakes(servers: Iterable[Snapshot]) -> Mapping[str, tuple[str, ...]]:
-    claims: dict[str, dict[str, str]] = defaultdict(dict)
+    """Return the names in gossip that servers with different IDs claim, each with the agent names of these servers."""
+    claims: dict[str, dict[str, str]] = defaultdict(dict)  # The agent name by gossip name and ID.
     for snapshot in servers:
         answer = snapshot.server_answer
         if answer and answer.member:
             claims[answer.member.name][answer.member.id] = snapshot.agent.name
-    return {name: tuple(agents.values()) for name, agents in claims.items() if len(agents) > 1}
+    return {name: tuple(agents_by_id.values()) for name, agents_by_id in claims.items() if len(agents_by_id) > 1}
 
 
-def _count(agents: Sequence[Evaluation]) -> AgentCounts | None:
-    tally = Counter(each.state for each in agents if Question.LIVE in each.verdicts)
+def _count_by_state(agents: Sequence[Evaluation]) -> AgentCounts | None:
+    if not agents:
+        return None
+    tally = Counter(agent.state for agent in agents if Question.LIVE in agent.verdicts)
     tally[AgentState.NOT_READY] += tally[AgentState.UNKNOWN]
-    return {state: tally[state] for state in COUNTED_STATES} if agents else None
+    return {state: tally[state] for state in COUNTED_STATES}
 
 
 def cluster_verdict(cluster: ClusterState) -> Verdict:
     """Return whether the cluster can lose any one of its healthy voters."""
-    # An agent that a reload has added may belong to this cluster or to another region, and may be down.
+    # An agent that a reload has added may belong to this region or to another region, and may be down.
     if cluster.has_unpolled:
         return quorum_verdict(VerdictReason.STARTING, "Not every agent of the cluster has been polled yet.")
     if len(cluster.quorums) > 1:
         message = f"The servers do not belong to one cluster: {format_list(cluster.agents)}."
         return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
-    if cluster.quorum:
-        states, effect = (cluster.quorum, *cluster.quorum.others), "losing one more would lose quorum"
-        problems = (find_problem(each, effect, is_healthy_voter=True, may_be_healthy_voter=True) for each in states)
-        safe = quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
-        return next(filter(None, problems), safe)
+    if cluster.quorum is None:
+        return _verdict_without_voters(cluster)
+    effect = "losing one more would lose quorum"
+    for state in (cluster.quorum, *cluster.quorum.others):
+        problem = find_problem(state, effect, is_healthy_voter=True, may_be_healthy_voter=True)
+        if problem:
+            return problem
+    return quorum_verdict(VerdictReason.OK, f"Any one voter can be lost: {describe_voters(cluster.quorum)}")
+
+
+def _verdict_without_voters(cluster: ClusterState) -> Verdict:
+    """Return the verdict about a cluster whose Raft configuration is not known. The answer is always no."""
     if cluster.is_out_of_reach:
         names = format_list(cluster.agents)
         message = f"Gossip reports no failure, but no server answers at its discovered address: {names}."
         return quorum_verdict(VerdictReason.UNKNOWN, message, LIST_THE_SERVERS)
-    if cluster.servers and not cluster.has_leader and cluster.namesakes:
+    if cluster.has_leader or not cluster.servers:
+        return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+    if cluster.namesakes:
         name, agents = next(iter(cluster.namesakes.items()))
         message = f"The servers {format_list(agents)} share the name {name}, so gossip refuses all but one of them."
         return quorum_verdict(VerdictReason.NO_LEADER, message, NAME_EACH_SERVER)
-    if cluster.servers and not cluster.has_leader:
-        return quorum_verdict(VerdictReason.NO_LEADER, "No server reaches a leader, and the voters are not known.")
-    return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
+    return quorum_verdict(VerdictReason.NO_LEADER, "No server reaches a leader, and the voters are not known.")
