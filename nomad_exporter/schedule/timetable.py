@@ -22,9 +22,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum
 
 from nomad_exporter.base import clock
-
-MAX_BACKOFF_SECONDS = 30.0
-"""The maximum time from a run that hung to the next run, unless the interval of the poll is longer."""
+from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 
 CAPACITY = 1024
 """The maximum number of polls that run at the same time, each in a thread."""

@@ -5,14 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property
 
+from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
+
 HEALTH_AGE_INTERVALS = 3
 """The maximum age of a health answer, in health intervals."""
 
 EVIDENCE_INTERVALS = 2
 """The maximum age of a health answer that proves a voter healthy, in health intervals."""
-
-MAX_BACKOFF = 30.0
-"""The maximum backoff of the poller for an agent whose polls time out, in seconds."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,4 +57,4 @@ class Thresholds:
     @cached_property
     def stall_timeout(self) -> float:
         """The time without any poll after which the exporter counts as stalled."""
-        return self.max_health_age + MAX_BACKOFF
+        return self.max_health_age + MAX_BACKOFF_SECONDS

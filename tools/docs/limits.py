@@ -7,7 +7,7 @@ from typing import Any
 
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
-from nomad_exporter.base import credential_files, durations, log_queue, repeats
+from nomad_exporter.base import backoff, credential_files, durations, log_queue, repeats
 from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
@@ -167,7 +167,7 @@ LIMITS = (
     ),
     Limit(
         "pause between polls of a source that times out",
-        durations.text(timetable.MAX_BACKOFF_SECONDS),
+        durations.text(backoff.MAX_BACKOFF_SECONDS),
         "no longer, unless the interval is",
     ),
     Limit("new agents whose polls start in a second", str(timetable.RAMP_PER_SECOND // 3), "the others start later"),

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 from nomad_exporter.schedule.timetable import (
-    MAX_BACKOFF_SECONDS,
     RAMP_PER_SECOND,
     RECHECK_SECONDS,
     PollOutcome,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.schedule.timetable import MAX_BACKOFF_SECONDS
+from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 
