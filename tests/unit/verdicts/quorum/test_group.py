@@ -1,4 +1,4 @@
-"""Comparison of views: their clusters, the authoritative view, and conflicts."""
+"""Raft groups: which views belong together, and which view is authoritative."""
 
 from __future__ import annotations
 
@@ -7,14 +7,10 @@ from itertools import permutations
 
 import pytest
 
-from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.quorum.conflicts import has_conflict, has_lasting_conflict
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.verdicts.quorum.group import authoritative_view, find_raft_groups
 from nomad_exporter.verdicts.quorum.view import View
-from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import (
     after_poll,
     cluster,
@@ -26,18 +22,12 @@ from tests.support.fleets import (
     self_answer,
     view_of,
 )
+from tests.unit.verdicts.quorum.views import healthy_view
 
 DENIED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
-def healthy_view(number: int, leader: int = 1, voters: tuple[int, ...] = (1, 2, 3), **numbers: int) -> View:
-    """Return the view of a healthy server; ``numbers`` override its Raft stats."""
-    answer = self_answer(number, raft(*voters), leader)
-    stats = {**answer.numbers, **{f"raft.{name}": value for name, value in numbers.items()}}
-    return view_of(polled_server(number, replace(answer, numbers=stats), gossip(*voters)))
-
-
-# Clusters.
+# Groups.
 
 
 def names(clusters: list[tuple[View, ...]]) -> set[frozenset[str]]:
@@ -54,7 +44,7 @@ def names(clusters: list[tuple[View, ...]]) -> set[frozenset[str]]:
         pytest.param([(), (), (1,)], [{"s1"}, {"s2"}, {"s3"}], id="no voters"),
     ],
 )
-def test_views_that_share_a_voter_form_a_cluster(voters: list[tuple[int, ...]], expected: list[set[str]]) -> None:
+def test_views_that_share_a_voter_form_a_group(voters: list[tuple[int, ...]], expected: list[set[str]]) -> None:
     views = [
         view_of(polled_server(number, self_answer(number, raft(*configuration)), gossip()))
         for number, configuration in enumerate(voters, 1)
@@ -73,7 +63,7 @@ def test_views_that_share_a_nonvoter_are_separate() -> None:
 # The authoritative view.
 
 
-def test_empty_cluster_has_no_authoritative_view() -> None:
+def test_empty_group_has_no_authoritative_view() -> None:
     assert authoritative_view(()) is None
 
 
@@ -116,63 +106,3 @@ def test_fresh_view_precedes_newer_term_of_old_view() -> None:
     newer = replace(old, agent_self=replace(old.agent_self, numbers={"raft.term": 99}))
 
     assert authoritative_view((newer, fresh)) is fresh
-
-
-# Conflicts.
-
-
-@pytest.mark.parametrize(
-    ("views", "conflict"),
-    [
-        pytest.param([], False, id="no view"),
-        pytest.param([healthy_view(1)], False, id="one view"),
-        pytest.param([healthy_view(1), healthy_view(2)], False, id="equal views"),
-        pytest.param([healthy_view(1), healthy_view(2, leader=2)], True, id="different leaders"),
-        pytest.param([healthy_view(1), healthy_view(2, voters=(1, 2, 3, 4))], True, id="different voters"),
-        pytest.param(
-            [healthy_view(1), view_of(leaderless(polled_server(2, self_answer(2, raft(1, 2, 3), 2), None)))],
-            False,
-            id="unhealthy server",
-        ),
-        pytest.param(
-            [healthy_view(1), view_of(polled_server(2, self_answer(2, raft(1, 2, 3), 2), None, polls=1))],
-            False,
-            id="for one poll only",
-        ),
-        pytest.param(
-            [
-                healthy_view(1),
-                view_of(after_poll(polled_server(2, self_answer(2, raft(1, 2, 3), 2), None), SELF, DENIED)),
-            ],
-            False,
-            id="self denied",
-        ),
-    ],
-)
-def test_conflict_needs_healthy_fresh_and_stable_views(views: list[View], conflict: bool) -> None:
-    assert has_conflict(views) is conflict
-
-
-def elected(number: int, leader: int, *self_at: float, health_at: float) -> View:
-    """Return a server that answered self at these seconds before the evaluation, with this leader, and then health."""
-    snapshot = Snapshot(agent(f"s{number}"))
-    for ago in self_at:
-        snapshot = after_poll(snapshot, SELF, self_answer(number, raft(1, 2, 3), leader), ago)
-    return view_of(after_poll(snapshot, HEALTH, health({Role.SERVER: HEALTHY}), health_at))
-
-
-@pytest.mark.parametrize(
-    ("old", "new", "conflict"),
-    [
-        pytest.param(elected(1, 1, 40, 25, 9, health_at=1), elected(2, 2, 26, 10, health_at=1), True, id="both repeat"),
-        pytest.param(elected(1, 1, 40, 25, health_at=1), elected(2, 2, 26, 10, health_at=1), False, id="not yet asked"),
-        pytest.param(
-            elected(1, 0, 40, 25, 9, health_at=1), elected(2, 2, 26, 10, health_at=1), False, id="knows no leader"
-        ),
-        pytest.param(elected(1, 1, 8, 4, 1, health_at=6), elected(2, 2, 8, 4, 1, health_at=1), False, id="cut off"),
-    ],
-)
-def test_view_of_an_earlier_leader_is_no_lasting_conflict(old: View, new: View, conflict: bool) -> None:
-    assert has_conflict((old, new))
-    assert has_lasting_conflict((old, new)) is conflict
-    assert has_lasting_conflict((new, old)) is conflict
