@@ -82,7 +82,7 @@ class CombinedEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OmittedEvents:
-    """An agent or a cluster had more events of one kind than the log takes."""
+    """An agent or a cluster had more events of one kind than the rate limit of the log allows."""
 
     subject: AgentKey
     """The agent. A cluster appears as an agent of the default cluster with a name like ``prod/east``."""

@@ -33,10 +33,10 @@ class KnownAgent(NamedTuple):
 
     agent: Agent
     verdicts: Mapping[Question, Verdict]
-    """The newest verdicts that rest on evidence."""
+    """The newest verdicts, ignoring those with the reason ``starting`` and those that are ok only for lack of polls."""
     timeline: Timeline = UNSEEN
     reading: Reading[Any] | None = None
-    """The last significant reading of the snapshot that was evaluated."""
+    """The snapshot's ``last_significant_reading`` at the evaluation. Any later one causes a new evaluation."""
     expires_at: float = -math.inf
     """When to evaluate the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
     is_client: bool = False
@@ -48,7 +48,7 @@ KnownAgents = Mapping[AgentKey, KnownAgent]
 
 @dataclass(frozen=True, slots=True)
 class KnownCluster:
-    """The state of a cluster, and the ``status`` that follows from it.
+    """The evaluation of a cluster (``state``), and the single word that sums it up (``status``).
 
     If the status becomes unknown, ``state`` and ``status`` keep their previous values for a short time.
     """
@@ -120,7 +120,7 @@ def _is_still_valid(known: KnownAgent, snapshot: Snapshot, now: Instant) -> bool
 
 
 def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> KnownAgent:
-    """Evaluate an agent. A verdict without evidence leaves the known verdict unchanged."""
+    """Evaluate an agent. Keep its known verdict if the new verdict is ``starting``, or ok only for lack of polls."""
     before = known_about(snapshot.agent, known)
     evaluation = evaluate_agent(snapshot, None, now, thresholds, LOGGED_QUESTIONS)
     verdicts = dict(before.verdicts)

@@ -31,7 +31,10 @@ BURST_SECONDS = 1.0
 """For how long equal events are collected before they are combined."""
 
 MAX_BURSTS = 1000
-"""The maximum number of bursts that are tracked. An event that would begin a further burst is logged at once."""
+"""The maximum number of bursts that are tracked. An event that would begin a further burst is logged at once.
+
+A burst is a series of equal events within ``BURST_SECONDS``.
+"""
 
 
 @dataclass(slots=True)
@@ -115,7 +118,7 @@ class BurstCombiner:
         return True
 
     def expire(self, now: float) -> list[AgentEvent | CombinedEvent]:
-        """End the bursts that are ``BURST_SECONDS`` old, and return one event for the events that each has held."""
+        """End the bursts that are ``BURST_SECONDS`` old, and return one event for each burst that held events."""
         expired = {key: burst for key, burst in self._bursts.items() if now - burst.began_at >= BURST_SECONDS}
         combined = []
         for key, burst in expired.items():

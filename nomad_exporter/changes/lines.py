@@ -40,7 +40,7 @@ class StatusLines:
     entered: LineKind
     """The line for a cluster that enters the status."""
     recovered: LineKind | None = None
-    """The line for a cluster that leaves the status and works again. If None, the next status provides the line."""
+    """The line for a cluster that leaves the status and works again. If None, ``entered`` of the new status is used."""
     is_working: bool = False
     """Whether a cluster in this status has a leader and a quorum."""
 

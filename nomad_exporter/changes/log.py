@@ -19,7 +19,7 @@ from nomad_exporter.changes.lines import line_fields, line_kind
 from nomad_exporter.nomad.agent import Agent
 
 CHECK_SECONDS = 5.0
-"""How often verdicts are evaluated for the log if no reading asks for an earlier check."""
+"""How often verdicts are evaluated for the log if no finished poll requests an earlier check."""
 
 MAX_RECENT = 200
 """How many of the newest events are kept for the status page."""
@@ -31,7 +31,7 @@ class ChangeLog:
     """Logs the events of agents and clusters, within the limits of ``changes/limits.py``. Thread-safe.
 
     ``update`` takes the previous state of the fleet and an instant, and returns the state at that instant.
-    ``request_check`` must arrange for a call of ``check`` within ``BURST_SECONDS``.
+    ``request_check`` must arrange for a call of ``check`` within ``limits.BURST_SECONDS``.
     """
 
     def __init__(
@@ -61,7 +61,10 @@ class ChangeLog:
         self._request_check_once()
 
     def check(self) -> None:
-        """Log the verdicts and clusters that changed since the last check, and the held events that are due."""
+        """Log the verdicts and clusters that changed since the last check.
+
+        Also log the events that the limits have held back, if their time has come.
+        """
         now = self._clock()
         self._is_check_requested = False
         try:

@@ -1,4 +1,7 @@
-"""Timelines: when the state of an agent or a cluster began, and its worst tone in each minute of the last hour."""
+"""Timelines: when the state of an agent or a cluster began, and its worst tone in each minute of the last hour.
+
+A tone says how bad a state is: bad, warn, unknown or ok.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +26,17 @@ _NOTHING = bytes(MINUTES)
 
 @dataclass(frozen=True, slots=True)
 class Timeline:
-    """The last hour of an agent or a cluster, as far as the exporter saw it. Only a change makes a new value."""
+    """The last hour of an agent or a cluster, as far as the exporter saw it.
+
+    A timeline is replaced only when the state or its tone changes. ``minutes`` fills in the time since then.
+    """
 
     state: str = ""
     tone: Tone | None = None
     since: Instant | None = None
     """When the ``state`` began. None if nothing was seen yet."""
     past: bytes = _NOTHING
-    """The hour that ended at ``since``, as ``minutes`` returned it."""
+    """The hour that ended at ``since``, with one byte for each minute. ``LEVELS`` explains the bytes."""
 
     def after(self, state: str, tone: Tone, now: Instant) -> Timeline:
         """Return the timeline after ``state`` was seen at this instant."""
@@ -42,7 +48,7 @@ class Timeline:
 
     def _is_starting(self, now: Instant) -> bool:
         """Return whether the timeline has only an unknown first state that is younger than ``START_SECONDS``."""
-        if self.since is None or self.tone is not Tone.UNKNOWN or self.has_beginning:
+        if self.since is None or self.tone is not Tone.UNKNOWN or self.has_known_beginning:
             return False
         return now.since(self.since) < START_SECONDS
 
@@ -58,7 +64,7 @@ class Timeline:
         return (self.past[:-1] + shared_minute + later_minutes)[-MINUTES:]
 
     @property
-    def has_beginning(self) -> bool:
+    def has_known_beginning(self) -> bool:
         """Whether the exporter saw the state begin. If not, the state may be older than the exporter."""
         return any(self.past)
 

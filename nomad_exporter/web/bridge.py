@@ -50,7 +50,7 @@ def bridge(site: Site, request: Request, now: Instant) -> Response:
 
 
 def _requested_roles(request: Request) -> list[Role]:
-    """Return the roles in ``?type``, which may be missing. Raises HTTPError for a value that is not a role."""
+    """Return the roles in ``?type``, or none if it is missing. Raises HTTPError for a value that is not a role."""
     types = request.query_params.get("type", [])
     for value in types:
         if value not in set(Role):

@@ -36,8 +36,9 @@ def evaluate_agents(
 
 
 def _withhold_safe_to_stop(evaluation: Evaluation, gaps: Mapping[str, Verdict]) -> Evaluation:
-    """Replace a "safe to stop" by the verdict in ``gaps`` if the agent's cluster is not completely discovered.
+    """Replace a "safe to stop" if discovery has not found the servers of every region of the agent's cluster.
 
+    ``gaps`` has the verdict ``not_discovered`` for each such cluster, by the name of the cluster.
     A server that discovery has not found yet may have the same name as the agent.
     """
     gap = gaps.get(evaluation.snapshot.agent.cluster)

@@ -26,7 +26,10 @@ MAX_FAILING = 20
 
 
 def verdict(question: Question, site: Site, request: Request, now: Instant) -> Response:
-    """Return a JSON report: with 200 if the verdict about every selected agent is ok, otherwise with 503."""
+    """Return a JSON report: with 200 if the verdict about every selected agent is ok, otherwise with 503.
+
+    If discovery may not have found the selected agents yet, report this gap instead of verdicts about agents.
+    """
     gap = find_selection_gap(question, site, request)
     entries = () if gap else select_agents(site, request)
     clusters = request.query_params.get("cluster")
@@ -63,7 +66,7 @@ def quorum(site: Site, request: Request, now: Instant) -> Response:
 def _response(
     question: Question, report: Mapping[str, Any], evaluations: Iterable[Evaluation], now: Instant
 ) -> Response:
-    """Return the response with a report. Its header ``Age`` is the age of the oldest of the ``evaluations``."""
+    """Return the response with a report. Its header ``Age`` is the highest age of the verdicts it covers."""
     compact = msgspec.json.encode({"verdict": question, **report})
     body = msgspec.json.format(compact, indent=2) + b"\n"
     ages = [verdict_age(evaluation, question, now) for evaluation in evaluations]

@@ -15,7 +15,7 @@ RELOAD_SECONDS = 10.0
 
 
 def healthy(site: Site, _: Request, now: Instant) -> Response:
-    """Return 200 while polls start or end as often as they are due, whatever their outcome. Otherwise return 503."""
+    """Return 200 if a poll has recently started or ended, whatever its outcome. Otherwise return 503."""
     if site.is_polling(now):
         return text(200, "healthy")
     return text(503, "no poll has started or ended for too long")

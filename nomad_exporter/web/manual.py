@@ -1,4 +1,6 @@
-"""``/reasons`` and ``/runbooks``: what to do about each reason, and about each alert.
+"""``/reasons`` and ``/runbooks``: the built-in manual.
+
+``/reasons`` explains the reason codes of verdicts and failed polls. ``/runbooks`` says what to do about each alert.
 
 ``make docs`` generates ``runbooks.md`` and ``runbooks.html`` of this package from ``docs/runbooks.md``.
 """

@@ -40,7 +40,8 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
             if route.lane and route.is_slow(site, request):
                 # On the event loop, a slow handler would delay the health probes.
                 call = partial(_call_handler, route.handler, get_site, request, clock)
-                # A client's requests for named agents take turns with its requests for all agents.
+                # The lane alternates between an HTTP client's requests with and without ?agent.
+                # Otherwise, many scrapes of single agents would delay the scrape of all agents.
                 has_agent = "agent" in request.query
                 result = await lanes[route.lane].run(request, route.key(request), call, turn=has_agent)
             else:
@@ -74,13 +75,13 @@ def _find_route(request: Request, routes: Mapping[str, Route]) -> Route:
 
 
 def _validate_query(request: Request, route: Route) -> None:
-    """Raise HTTPError if the query has too many parameters, or if it uses an alias of ``agent`` on a strict route."""
+    """Raise HTTPError for too many parameters, and for an alias of ``agent`` if the route ``has_strict_query``."""
     if not request.query:
         return
     count = request.query.count("&") + 1
     if count > MAX_PARAMETERS:
         raise HTTPError(400, f"query must have at most {MAX_PARAMETERS} parameters (got {count})")
-    if not route.is_strict:
+    if not route.has_strict_query:
         return
     for name in request.query_params:
         if name != "agent" and name.lower() in AGENT_ALIASES:

@@ -30,16 +30,19 @@ class Route:
     summary: str
     """A phrase for the table of paths in the documentation."""
     methods: tuple[str, ...] = ("GET", "HEAD")
-    is_strict: bool = False
+    has_strict_query: bool = False
     """Whether to reject a query that tries to select an agent with a wrong parameter, such as ``?target``."""
     title: str = ""
     """The text of the route's link at the top of the status page. If empty, there is no such link."""
     is_per_agent: bool = False
     """Whether the status page of a single agent links to the route."""
     is_probe: bool = False
-    """Whether the route is also served at the listen addresses for probes."""
+    """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     lane: str = ""
-    """The lane (see ``server/lanes.py``) in which the handler runs. If empty, it runs on the event loop."""
+    """The name of the lane in which the handler runs. If empty, the handler runs on the event loop.
+
+    A lane runs slow handlers one at a time, outside the event loop (see ``server/lanes.py``).
+    """
     is_slow: Callable[[Site, Request], bool] = lambda *_: True
     """Returns whether a request needs the lane. The handler of any other request runs on the event loop."""
     key: Callable[[Request], Hashable] = default_key

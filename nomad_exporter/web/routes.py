@@ -16,7 +16,8 @@ from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.selection import has_several_agents, is_about_several_agents
 from nomad_exporter.web.status.page import status
 
-# There are three lanes, so that a page for people delays neither a scrape nor a verdict about many agents.
+# The names of the lanes (see ``Route.lane``).
+# With separate lanes, a page for people delays neither a scrape nor a verdict about many agents.
 SCRAPES = "scrapes"
 VERDICTS = "verdicts"
 PAGES = "pages"
@@ -29,7 +30,7 @@ _METRICS = Route(
     summary="all metrics; with ?agent, those of the named agents",
     lane=SCRAPES,
     key=scrape_key,
-    is_strict=True,
+    has_strict_query=True,
     title="Metrics",
     is_per_agent=True,
 )
@@ -50,14 +51,14 @@ _LINKED = (
         path="/health/ready",
         handler=partial(verdict, Question.READY),
         summary="the verdict ready",
-        is_strict=True,
+        has_strict_query=True,
         is_slow=is_about_several_agents,
     ),
     _verdict(
         path="/health/quorum",
         handler=quorum,
         summary="the verdict quorum; without ?agent and with several agents, about each cluster or those of ?cluster",
-        is_strict=True,
+        has_strict_query=True,
         is_slow=has_several_agents,
     ),
     Route(

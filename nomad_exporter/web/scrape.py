@@ -25,27 +25,27 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
 
     With ``?agent=NAME``, return only the series of the named agents.
     """
-    page_format = preferred_format(request.headers.get("accept", ""))
+    exposition_format = preferred_format(request.headers.get("accept", ""))
     entries = select_agents(site, request)
     evaluations = evaluate_agents(site, entries, now)
     max_age = site.thresholds.max_age
     if request.query_params.get("agent"):
-        parts = [render_page(entries, evaluations, [], now, max_age, page_format)]
+        parts = [render_page(entries, evaluations, [], now, max_age, exposition_format)]
     else:
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         parts = [
-            render_page(entries, evaluations, clusters, now, max_age, page_format),
-            render_regions(_listings_of(site, clusters, now), page_format),
-            render_discovery(site.discoveries, entries, page_format),
-            site.self_metrics.recent_page(page_format, now),
+            render_page(entries, evaluations, clusters, now, max_age, exposition_format),
+            render_regions(_listings_of(site, clusters, now), exposition_format),
+            render_discovery(site.discoveries, entries, exposition_format),
+            site.self_metrics.recent_page(exposition_format, now),
         ]
-    body = b"".join([*parts, page_format.trailer])
+    body = b"".join([*parts, exposition_format.trailer])
     headers = {"Vary": "Accept, Accept-Encoding"}
     if accepts_gzip(request.headers.get("accept-encoding", "")):
         # Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9.
         body = gzip.compress(body, compresslevel=1, mtime=0)
         headers["Content-Encoding"] = "gzip"
-    return Response(200, body, page_format.value, headers)
+    return Response(200, body, exposition_format.value, headers)
 
 
 def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:
@@ -61,9 +61,9 @@ def scrape_key(request: Request) -> Hashable:
     """
     agents = tuple(request.query_params.get("agent", ()))
     clusters = tuple(request.query_params.get("cluster", ())) if agents else ()
-    page_format = preferred_format(request.headers.get("accept", ""))
+    exposition_format = preferred_format(request.headers.get("accept", ""))
     has_gzip = accepts_gzip(request.headers.get("accept-encoding", ""))
-    return agents, clusters, page_format, has_gzip
+    return agents, clusters, exposition_format, has_gzip
 
 
 @lru_cache(16)  # A scraper always sends the same header.
@@ -89,7 +89,7 @@ def accepts_gzip(accept_encoding: str) -> bool:
 
 
 def _preferences(header: str) -> Iterator[tuple[str, dict[str, str], float]]:
-    """Yield name, parameters and quality (0 to 1) of each choice in an ``Accept`` or ``Accept-Encoding`` header."""
+    """Yield name, parameters and quality (``q``) of each choice in an ``Accept`` or ``Accept-Encoding`` header."""
     for choice in header.lower().split(",", MAX_CHOICES)[:MAX_CHOICES]:
         kind, *assignments = choice.split(";", MAX_CHOICES)[:MAX_CHOICES]
         parameters = {}

@@ -25,7 +25,7 @@ def has_several_agents(site: Site, _: Request) -> bool:
 
 
 def is_about_several_agents(site: Site, request: Request) -> bool:
-    """Return whether a request selects several agents."""
+    """Return whether a request may select several agents: several are monitored, and it does not name exactly one."""
     return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
 
 
@@ -97,9 +97,10 @@ def find_selection_gap(question: Question, site: Site, request: Request) -> Verd
     clusters = request.query_params.get("cluster", ())
     discoveries = site.discoveries_of(clusters)
     if question is Question.QUORUM:
-        # This applies to a known name too: the client may mean a server of that name in an undiscovered cluster.
+        # This applies to a known name too: the caller may mean a server of that name in an undiscovered cluster.
         return find_gap(question, discoveries, names)
     if not names:
+        # The known agents decide "live". A failed liveness probe causes a restart, so missing agents must not fail it.
         if question is Question.LIVE and site.store.size:
             return None
         return find_gap(question, discoveries)

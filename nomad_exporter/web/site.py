@@ -42,12 +42,12 @@ class Site:
     """Returns what the change log knows about all agents and clusters, including their timelines."""
     discoveries: Sequence[Discovery] = ()
     own_agent: str = ""
-    """The default agent of a probe that names no agent and no cluster. If empty, such a probe is about all agents."""
+    """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
 
     def discoveries_of(self, clusters: Collection[str]) -> list[Discovery]:
         """Return the discoveries of these clusters, or all discoveries if ``clusters`` is empty."""
         return [discovery for discovery in self.discoveries if not clusters or discovery.cluster in clusters]
 
     def is_polling(self, now: Instant) -> bool:
-        """Return whether polls start or end as often as they are due, whatever their outcome."""
+        """Return whether any poll has started or ended within the stall timeout. True if there is no agent to poll."""
         return not self.store.size or now.since(self.store.last_activity) <= self.thresholds.stall_timeout

@@ -1,7 +1,8 @@
 """Episodes: the events that have one cause, joined into one value.
 
 A restart of an agent, for example, causes a failed poll, several changed verdicts and a recovery. It is one episode.
-This module decides by the types and values of events. ``recent_changes.py`` puts the episodes into words.
+This module joins events by their types and values, never by their texts.
+``recent_changes.py`` puts the episodes into words.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from nomad_exporter.web.status.names import Names
 RESTART_SECONDS = 60.0
 """For how long after an agent's return a restart counts as the cause of its outage.
 
-Only ``self`` shows a restart, and ``self`` is polled less often than ``health``.
+Only ``/v1/agent/self`` shows a restart, and it is polled less often than ``/v1/agent/health``.
 """
 
 _REDUNDANT_EVENTS = frozenset(
@@ -189,12 +190,12 @@ class _EpisodeBuilder:
                 self.episodes.append(LoneEvent(at, event))
 
     def _add_verdict(self, at: Instant, agent: AgentKey, verdict: Verdict) -> None:
-        is_about_life = verdict.question is Question.LIVE
-        if verdict.ok and is_about_life:
+        is_about_liveness = verdict.question is Question.LIVE
+        if verdict.ok and is_about_liveness:
             self._end_outage(at, agent)
         elif verdict.ok:
             self._end_not_ready(at, agent)
-        elif is_about_life or verdict.reason in _POLL_REASONS:
+        elif is_about_liveness or verdict.reason in _POLL_REASONS:
             is_total = verdict.reason is VerdictReason.UNRESPONSIVE
             self._begin_outage(Outage(at, agent, HEALTH.name, verdict.message, is_total))
         else:

@@ -1,4 +1,4 @@
-"""The facts about an agent that the status page shows if it lists only this agent."""
+"""The facts about an agent that the status page shows if this is the only agent on the page."""
 
 from __future__ import annotations
 
@@ -66,10 +66,15 @@ def _last_heartbeat(answer: AgentSelf) -> str:
 
 
 def _entries_behind(snapshot: Snapshot, leader: Snapshot) -> str:
-    """Return how many entries a follower lacks, counting those that the leader had committed a second earlier."""
+    """Return how many committed entries a follower lacks, or an empty text if that is unknown.
+
+    Only entries that the leader had committed a second before the poll count, because replication takes time.
+    """
     answer = snapshot[SELF].answer
     reading = snapshot[SELF].last
-    if answer is None or reading is None or reading.outcome is not answer or answer.is_leader:
+    if answer is None or answer.is_leader:
+        return ""
+    if reading is None or reading.outcome is not answer:  # The newest poll has failed, so the answer is outdated.
         return ""
     committed = leader.committed_before(reading.began, answer)
     stored = stored_index(answer)

@@ -24,7 +24,7 @@ from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, ag
 from nomad_exporter.web.status.strips import agent_strip, cluster_strip
 
 MAX_ROWS = 25
-"""How many agents of a group are listed. The rest are only counted."""
+"""How many agents of a group get a row. The rest are only counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +60,11 @@ class Group:
     total: int
     """The number of agents in the group."""
     rows: tuple[AgentRow, ...]
-    """The rows of the listed agents, which may be fewer than ``total``."""
+    """The rows of the first agents. There may be fewer rows than ``total``."""
 
     @property
     def tone(self) -> Tone:
-        """The colour of the group."""
+        """The tone of the group, which selects its colour and its symbol."""
         return self.state.tone
 
 
@@ -88,7 +88,7 @@ class Overview:
 
     @property
     def tone(self) -> Tone:
-        """The colour of the page: the worst colour among the agents, the discovery and the clusters."""
+        """The tone of the page: the worst tone among the agents, the discovery and the clusters."""
         cluster_tones = [row.tone for row in self.clusters]
         return min(self._agents_tone, self._discovery_tone, *cluster_tones, key=_rank)
 
@@ -100,7 +100,7 @@ class Overview:
 
     @property
     def _agents_tone(self) -> Tone:
-        """The colour of the worst agent. Dead agents are only a warning, unless all agents are dead."""
+        """The tone of the worst agent. Dead agents are only a warning, unless all agents are dead."""
         worst = self._worst_state
         if worst is None:
             has_status = any(row.status for row in self.clusters)
@@ -164,7 +164,7 @@ class Overview:
 
     @property
     def only_agent(self) -> AgentRow | None:
-        """The listed agent, if exactly one agent is listed."""
+        """The row of the only agent on the page. None if the page shows no agent or several agents."""
         rows = [row for group in self.groups for row in group.rows]
         return rows[0] if len(rows) == 1 else None
 
@@ -184,7 +184,7 @@ def build_overview(
     """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.
 
     ``fleet_state`` provides the timelines. ``has_all_rows`` lifts the limit of ``MAX_ROWS`` agents in a group.
-    Without ``has_cluster_rows``, the page has no table of clusters. ``nodes`` has the recent lists of nodes.
+    Without ``has_cluster_rows``, the page has no table of clusters. ``nodes`` has the nodes of each region.
     """
     counts = dict.fromkeys(AgentState, 0)
     selected = []

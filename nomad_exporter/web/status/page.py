@@ -99,7 +99,7 @@ def _clusters_of(site: Site, agents: Iterable[AgentKey], now: Instant) -> list[C
 
 
 def _facts(site: Site, evaluations: Iterable[Evaluation], overview: Overview, now: Instant) -> Mapping[str, str]:
-    """Return the facts about the listed agent. Return nothing unless exactly one agent is listed."""
+    """Return the facts about the only agent on the page. Return nothing unless the page shows exactly one agent."""
     only_agent = overview.only_agent
     if only_agent is None:
         return {}

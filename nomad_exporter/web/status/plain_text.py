@@ -1,4 +1,4 @@
-"""The status page as text for a terminal. It begins with the lines that ``check`` prints."""
+"""The status page as text for a terminal. It begins with the lines that ``nomad-exporter check`` prints."""
 
 from __future__ import annotations
 
@@ -72,7 +72,10 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
 
 
 def _safe_servers(overview: Overview) -> Mapping[str, Sequence[str]]:
-    """Return the listed voters that may be stopped, by cluster. A cluster without a listed voter has no entry."""
+    """Return the voters that may be stopped, by cluster.
+
+    Only voters that have a row in the ``overview`` count. A cluster without such a voter has no entry.
+    """
     safe_servers: dict[str, list[str]] = {}
     for group in overview.groups:
         for row in group.rows:
@@ -107,7 +110,7 @@ def _change_line(row: ChangeRow) -> str:
 
 
 def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
-    """Return the facts about the only listed agent, and the values that the HTML page shows in the agent's row."""
+    """Return the facts about the page's only agent, and the values that the HTML page shows in its row."""
     values = dict(facts)
     agent = overview.only_agent
     if agent and agent.quorum is not VerdictReason.NOT_A_VOTER:

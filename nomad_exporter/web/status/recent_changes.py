@@ -65,7 +65,7 @@ class _Wording(NamedTuple):
 
 @dataclass(slots=True)
 class _MergedRow:
-    """A row to which further subjects can still be added."""
+    """A row to which further subjects can still be added. A subject is the name of an agent, a cluster or a member."""
 
     at: Instant
     subjects: set[str]

@@ -19,9 +19,7 @@ from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import poll_reason
-from nomad_exporter.web.status.headlines import (
-    cluster_headline,
-)
+from nomad_exporter.web.status.headlines import cluster_headline
 from nomad_exporter.web.status.names import cluster_name
 from nomad_exporter.web.status.strips import Strip
 from nomad_exporter.web.status.times import Moment, age_text, moment
@@ -102,7 +100,11 @@ class ClusterRow:
 
     @property
     def shown_tone(self) -> Tone:
-        """The colour of the row. If no server is monitored, only ready clients prove that the cluster works."""
+        """The tone in which the row is drawn.
+
+        It differs from ``tone`` if only clients are monitored and one of them is not ready. Then nothing proves that
+        the cluster works.
+        """
         if not self.status and self.clients and self.clients.ready < self.clients.total:
             return Tone.UNKNOWN
         return self.tone
@@ -143,6 +145,7 @@ def _voters(cluster: ClusterState) -> str:
 
 def _nodes(nodes: Nodes) -> str:
     """Return the number of nodes by status, and the names of the nodes that went down without a drain."""
+    # The counts are split by eligibility, which the page does not show.
     numbers = {status: nodes.counts[status, True] + nodes.counts[status, False] for status in NODE_STATUSES}
     text = ", ".join(f"{number} {status}" for status, number in numbers.items() if number)
     if nodes.lost:

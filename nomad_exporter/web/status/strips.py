@@ -19,6 +19,7 @@ from nomad_exporter.web.status.times import span_text
 ToneLabels = tuple[str, ...]
 """A word for each tone, in the order of ``Tone``."""
 
+# Each state of an agent has a tone of its own, and both enums are ordered from the worst to the best.
 AGENT_LABELS: ToneLabels = tuple(state.text for state in AgentState)
 CLUSTER_LABELS: ToneLabels = ("not working", "impaired", "unknown", "working")
 
@@ -111,6 +112,6 @@ def _duration(timeline: Timeline, now: Instant) -> str:
     if timeline.since is None:
         return ""
     duration = span_text(now.since(timeline.since))
-    if timeline.has_beginning:
+    if timeline.has_known_beginning:
         return f"for {duration}"
     return f"for over {duration}"  # The state began before the exporter saw it.

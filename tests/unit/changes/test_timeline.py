@@ -67,8 +67,8 @@ def test_repeated_state_costs_nothing() -> None:
 
 
 def test_beginning_is_known_only_if_another_state_was_seen() -> None:
-    assert not timeline((0, Tone.OK)).has_beginning
-    assert timeline((0, Tone.OK), (500, Tone.BAD)).has_beginning
+    assert not timeline((0, Tone.OK)).has_known_beginning
+    assert timeline((0, Tone.OK), (500, Tone.BAD)).has_known_beginning
 
 
 # What is known of a fleet.
@@ -83,7 +83,10 @@ def test_agent_and_cluster_have_a_timeline() -> None:
     before = known_after(FleetState(), fleet.values(), 0)
     after = known_after(before, [fleet["s1"], fleet["s2"], dead(fleet["s3"])], 1)
 
-    assert (after.agents["default", "s3"].timeline.state, after.agents["default", "s3"].timeline.has_beginning) == (
+    assert (
+        after.agents["default", "s3"].timeline.state,
+        after.agents["default", "s3"].timeline.has_known_beginning,
+    ) == (
         AgentState.NOT_READY,
         True,
     )
