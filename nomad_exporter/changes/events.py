@@ -77,7 +77,12 @@ class CombinedEvent:
 
     first: AgentEvent
     """The event of the first agent. It stands for the events of all the agents."""
-    agent_names: tuple[str, ...]
+    agents: tuple[AgentKey, ...]
+
+    @property
+    def agent_names(self) -> list[str]:
+        """The names of the agents, without their clusters."""
+        return [name for _, name in self.agents]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -134,5 +134,4 @@ class BurstCombiner:
 def _combine(events: Sequence[AgentEvent]) -> AgentEvent | CombinedEvent:
     if len(events) == 1:
         return events[0]
-    agents = [event.agent for event in events]
-    return CombinedEvent(events[0], tuple(name for _, name in agents))
+    return CombinedEvent(events[0], tuple(event.agent for event in events))

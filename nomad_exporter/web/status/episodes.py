@@ -170,8 +170,22 @@ class _EpisodeBuilder:
                 self._add_verdict(at, agent, verdict)
             case ClusterEvent():
                 self._change_status(at, event)
-            case CombinedEvent() | OmittedEvents():
+            case CombinedEvent():
+                self._forget_ended_problems(event)
                 self.episodes.append(LoneEvent(at, event))
+            case OmittedEvents():
+                self.episodes.append(LoneEvent(at, event))
+
+    def _forget_ended_problems(self, event: CombinedEvent) -> None:
+        """If many agents have recovered at once, let the next problem of each agent begin a new episode."""
+        for agent in event.agents:
+            match event.first:
+                case PollEvent(change=Change(event=Event.AGENT_RECOVERED | Event.RESTARTED)):
+                    self._outages.pop(agent, None)
+                case VerdictEvent(verdict=Verdict(question=Question.LIVE, ok=True)):
+                    self._outages.pop(agent, None)
+                case VerdictEvent(verdict=Verdict(question=Question.READY, ok=True)):
+                    self._not_ready.pop(agent, None)
 
     def _add_poll_event(self, at: Instant, event: PollEvent) -> None:
         match event.change:

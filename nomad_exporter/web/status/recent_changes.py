@@ -78,7 +78,7 @@ def recent_changes(
 ) -> list[ChangeRow]:
     """Return the rows of the table, the newest first. If ``agents`` are given, use only the events of these agents."""
     if agents:
-        events = [dated for dated in events if _agent_of(dated.event) in agents]
+        events = [dated for dated in events if _is_about(dated.event, agents)]
     rows = _merge(build_episodes(events, names), names)
     return [
         ChangeRow(moment(row.at, now), format_list(sorted(row.subjects)), row.message, row.details)
@@ -86,15 +86,17 @@ def recent_changes(
     ]
 
 
-def _agent_of(event: FleetEvent) -> AgentKey | None:
-    """Return the agent of an event, or None if the event is about a cluster or about several agents."""
+def _is_about(event: FleetEvent, agents: Collection[AgentKey]) -> bool:
+    """Return whether an event is about at least one of the ``agents``."""
     match event:
         case PollEvent() | VerdictEvent():
-            return event.agent
+            return event.agent in agents
         case OmittedEvents():
-            return event.subject
-        case ClusterEvent() | CombinedEvent():
-            return None
+            return event.subject in agents
+        case CombinedEvent():
+            return any(agent in agents for agent in event.agents)
+        case ClusterEvent():
+            return False
 
 
 def _merge(episodes: Iterable[Episode], names: Names) -> list[_MergedRow]:

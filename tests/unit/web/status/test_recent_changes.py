@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
@@ -15,6 +17,8 @@ from nomad_exporter.changes.events import (
     VerdictEvent,
     Voters,
 )
+from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, BurstCombiner
+from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
@@ -53,6 +57,21 @@ def ready(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent
 
 def cluster(second: float, status: ClusterStatus, **values) -> DatedEvent:
     return DatedEvent(NOW + second, ClusterEvent(name="prod", region="east", status=status, **values))
+
+
+def about(key: AgentKey, dated: DatedEvent) -> DatedEvent:
+    """Return the same event about another agent."""
+    return DatedEvent(dated.at, replace(dated.event, agent=key))
+
+
+def combined_with_others(dated: DatedEvent) -> DatedEvent:
+    """Return what the log keeps of an event that follows many equal events of other agents."""
+    combiner = BurstCombiner()
+    for number in range(MAX_EQUAL_LINES + 1):
+        combiner.admit(about(agent(f"c{number}").key, dated).event, 0.0)
+    combiner.admit(dated.event, 0.0)
+    [combined] = combiner.expire(BURST_SECONDS)
+    return DatedEvent(dated.at, combined)
 
 
 def names() -> Names:
@@ -190,11 +209,42 @@ def test_cluster_has_its_voters_or_its_conflicting_servers() -> None:
 
 
 def test_combined_event_has_the_number_of_agents() -> None:
-    agent_names = tuple(f"c{number}" for number in range(1, 41))
-    combined = DatedEvent(NOW, CombinedEvent(live(0, VerdictReason.UNRESPONSIVE).event, agent_names))
+    agents = tuple(agent(f"c{number}").key for number in range(1, 41))
+    combined = DatedEvent(NOW, CombinedEvent(live(0, VerdictReason.UNRESPONSIVE).event, agents))
 
     assert texts(combined) == ["40 agents not live"]
     assert details(combined) == ["c1, c2, c3, c4, c5, …"]
+
+
+@pytest.mark.parametrize("agents", [(), (agent("s1").key,)], ids=["all agents", "one agent"])
+@pytest.mark.parametrize(
+    ("events", "expected"),
+    [
+        (
+            [*OUTAGE, combined_with_others(live(10)), live(500, VerdictReason.UNRESPONSIVE), live(505)],
+            ["stopped responding", "live", "responds again, away for 5s"],
+        ),
+        (
+            [*OUTAGE, combined_with_others(RECOVERED), live(500, VerdictReason.UNRESPONSIVE), live(505)],
+            ["stopped responding", "recovered", "responds again, away for 5s"],
+        ),
+        (
+            [*OUTAGE, combined_with_others(RESTARTED), live(500, VerdictReason.UNRESPONSIVE), live(505)],
+            ["stopped responding", "restarted", "responds again, away for 5s"],
+        ),
+        (
+            [ready(0, VerdictReason.NO_LEADER), combined_with_others(ready(10)), ready(500, VerdictReason.NO_LEADER)],
+            ["not ready", "ready", "not ready"],
+        ),
+    ],
+    ids=["live", "recovered", "restarted", "ready"],
+)
+def test_problem_after_a_combined_recovery_is_another_episode(
+    events: list[DatedEvent], expected: list[str], agents: tuple[AgentKey, ...]
+) -> None:
+    newest_first = recent_changes(events, agents, names(), NOW + 1000.0)
+
+    assert [row.message for row in reversed(newest_first)] == expected
 
 
 def test_omitted_events_are_counted() -> None:
