@@ -84,8 +84,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
 
     ``previous`` is what the seed answered in an earlier round. It has the TLS server name that worked then.
     """
-    first_attempt = previous.seed.agent if previous else seed.agent
-    agent, answer = _ask_self(first_attempt, context)
+    agent, answer = _ask_self(_tls_attempts(seed, previous), context)
     advertised = advertised_address("https" if answer.tls_http else "http", answer.http_address)
     if advertised is None or not answer.region:
         raise DiscoveryError(_NO_REGION_OR_ADDRESS)
@@ -113,14 +112,23 @@ def _port_offset(http_address: Address, answer: AgentSelf) -> int:
     return http_address.port - rpc_address.port
 
 
-def _ask_self(agent: Agent, context: RoundContext) -> tuple[Agent, AgentSelf]:
-    """Return the agent with the TLS server name that worked, and its answer to ``self``. Raises DiscoveryError."""
+def _tls_attempts(seed: Seed, previous: SeedInfo | None) -> list[Agent]:
+    """Return the seed's agent once for each TLS server name to try. The name that worked before comes first."""
+    agent = seed.agent
+    attempts = []
+    if previous:
+        attempts.append(previous.seed.agent)
+    attempts.append(agent)
     # Nomad's certificates usually lack the address. So unless a name is configured, try the name of each role, too.
-    attempts = [agent]
     if not agent.tls.server_name:
         for role in Role:
             name = certificate_name(role, agent.region or DEFAULT_REGION)
             attempts.append(replace(agent, tls=replace(agent.tls, server_name=name)))
+    return list(dict.fromkeys(attempts))
+
+
+def _ask_self(attempts: Iterable[Agent], context: RoundContext) -> tuple[Agent, AgentSelf]:
+    """Return the first attempt whose TLS server name fits, and its answer to ``self``. Raises DiscoveryError."""
     failures = []
     for attempt in attempts:
         try:
