@@ -6,11 +6,14 @@ Terms:
 - A *listed* agent is named in the configuration. A *discovered* agent was found through a seed.
 - The *inventory* of a region is what Nomad reports: its servers and its clients.
 - The *roster* is what the exporter makes of the inventories so far: the agents to monitor, each with a unique name.
+- A client is *selected* if it matches the filter of the seed. Every server is selected.
+- The *admission* of a selected agent is either the settings to poll it with, or the reason to refuse its address.
+- The *rules* of a seed are everything that decides selection and admission, such as its filter and its networks.
 - A *gap* is something that discovery has not delivered, such as a region whose seed has never answered.
 
 All that is known of one cluster is an immutable value, ``Discovery`` in ``cluster.py``. A *round* turns that value into
-the next one. ``discoverer.py`` runs a round in every interval, and ``round.py`` sends its requests under one deadline.
-``refresh.py`` takes these steps in each round:
+the next one. ``discoverer.py`` schedules the rounds. ``round.py`` has the context through which a round sends its
+requests, all under one deadline. ``refresh.py`` is the round itself, which takes these steps:
 
 1. ``seeds.py`` asks each seed for its region, its ports and its servers.
 2. ``identity.py`` checks that each seed still leads to the known cluster.

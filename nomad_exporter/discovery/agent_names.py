@@ -15,10 +15,11 @@ from nomad_exporter.regions.nodes.model import possible_names
 
 
 def with_likely_successors(roster: Roster, presence: Presence, now: float) -> Roster:
-    """Return the roster, with each agent of the first roster counted as new if it is likely to be a successor.
+    """Return the roster with ``found_at`` set to ``now`` for each likely successor that was on the first roster.
 
-    The exporter may have started while a client was being replaced, and does not know the age of the first agents. An
-    agent is likely to be a successor if another client has its name, and that client has never responded.
+    The agents of the first roster count as found long ago, and an old agent cannot take over a name. But the exporter
+    may have started while a client was being replaced. An agent is a likely successor if another client has its name,
+    and that client has never responded.
     """
     names_never_reached = {
         agent.name
@@ -38,7 +39,7 @@ def with_names(agents: Iterable[DiscoveredAgent], before: Roster, now: float) ->
 
     Servers choose first, so that no client takes the name of a server. Then come the clients whose names are settled.
     """
-    # The name of a possible successor is not settled. It still has the ID, and may change to the agent's own name.
+    # A name is settled unless the agent may be a successor. A successor loses the appended ID when the old node goes.
     settled_names = {}
     for key, agent in before.items():
         if agent.name == agent.own_name or agent.is_separate_machine(now):

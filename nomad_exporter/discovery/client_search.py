@@ -23,7 +23,10 @@ FILTER_VERSION = (1, 3)
 """The first version of Nomad that filters nodes. Older versions ignore a filter without an error."""
 
 MAX_LOST_NODES = 1000
-"""How many lost nodes are requested to learn when they went down. Nodes that were lost earlier are not polled."""
+"""How many lost nodes are requested to learn when they went down. A lost node is down, and was not drained.
+
+If there are more, the nodes that were lost first are left out, and are not polled.
+"""
 
 _FILTER_REMEDY = "Correct or remove --nomad.discover-filter; nomad node status -filter EXPRESSION shows what is wrong."
 _TOO_MANY_REMEDY = (
@@ -67,10 +70,13 @@ def read_clients(
 def _refresh_clients(
     ask: Ask, seed: SeedInfo, gossip: Iterable[Member], head: Nodes, cached: Clients, stored: Nodes | None
 ) -> Clients:
-    """Return the ``cached`` clients if nothing newer can be read, or else read the clients. Raises DiscoveryError."""
+    """Return the ``cached`` clients if nothing newer can be read, or else read the clients. Raises DiscoveryError.
+
+    ``head`` is the agent's answer without nodes, which has the index of the list and says whether there is a leader.
+    """
     index = stored.index if stored else head.index
     if head.has_leader and _is_older(head.index, index):
-        # The stored list is newer than the list to which this server would apply the filters.
+        # This server would apply the filters to an older list than the stored list, and could miss nodes.
         raise DiscoveryError(_SERVER_BEHIND)
     if not head.has_leader and cached.cache_key and _is_older(index, cached.cache_key.raft_index):
         # Without a leader, a server that has restarted knows only the nodes of its last snapshot.
@@ -105,7 +111,7 @@ def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Node
     if user_filter:
         selected = _matching_ids(ask, _limit_to_name(user_filter, only_name))
 
-    answer: Nodes = stored or ask(matching_nodes(_limit_to_name("", only_name)))
+    answer: Nodes = stored or ask(matching_nodes(_limit_to_name(expression="", name=only_name)))
     all_ids = frozenset(node.id for node in answer.listed)
     if selected is None:
         selected = all_ids

@@ -49,7 +49,10 @@ class Region:
 
     @property
     def has_only_refused_servers(self) -> bool:
-        """Whether no server may be contacted. A server that the configuration lists is never refused."""
+        """Whether no server may be contacted.
+
+        A listed server does not count as refused, because ``fleet.py`` removes its admission.
+        """
         return all(isinstance(self.admissions.get(server), Refusal) for server in self.servers)
 
 
@@ -65,7 +68,7 @@ class Discovery:
     failed_seeds: Mapping[Address, Failure] = field(default_factory=dict)
     """The seeds that did not answer for this cluster in the newest round."""
     rebuilds: int = 0
-    """How often a seed has led to a wholly new set of servers that discovery then followed."""
+    """How often discovery has followed a seed to new servers, because none of the known servers answered."""
     listed_servers: Mapping[str, DiscoveredAgent] = field(default_factory=dict)
     """The discovered server that a listed agent stands for, by the name of the listed agent."""
 
@@ -102,7 +105,7 @@ class Discovery:
 
     @property
     def is_current(self) -> bool:
-        """Whether the newest round would have found a new agent in any of the regions."""
+        """Whether the inventory of every region is current, so that discovery has missed no agent."""
         return all(region.inventory.is_current for region in self.regions.values())
 
     @property
@@ -116,7 +119,7 @@ class Discovery:
         return names
 
     def seeds_of(self, region: str) -> list[SeedInfo]:
-        """Return the seeds that have ever answered for a region. Its agents have the settings of the first seed."""
+        """Return the seeds that have ever answered for a region. The first seed gives the agents their settings."""
         return [info for info in self.seed_infos.values() if info.region == region]
 
     def count_answering_seeds(self, region: str) -> int:

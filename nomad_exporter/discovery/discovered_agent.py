@@ -10,10 +10,14 @@ from nomad_exporter.nomad.agent import Address, Registration
 from nomad_exporter.nomad.models import Role
 
 SUCCESSION_SECONDS = 600.0
-"""How long a new node can take over the name of an old node. The servers may need five minutes to notice a death."""
+"""How long a new node counts as the possible replacement of an old node with the same name.
+
+If the old node goes down within this time, the new node takes over the name. The servers may need five minutes to
+notice that a node is down.
+"""
 
 LONG_AGO = -inf
-"""When the agents of the first roster count as found. They may have run for any time before the exporter started."""
+"""The ``found_at`` of the agents on the first roster. They may have run for any time before the exporter started."""
 
 RosterKey = tuple[Role, str]
 """The role of an agent, and the gossip name of a server or the node ID of a client."""
@@ -49,7 +53,10 @@ class DiscoveredAgent(NamedTuple):
         return roster_key(self.registration)
 
     def is_separate_machine(self, now: float) -> bool:
-        """Return whether the agent has shared its own name with another agent for too long to be its replacement."""
+        """Return whether the agent only shares ``own_name`` with another agent, and is not that agent's replacement.
+
+        That is assumed if the agent still has its ID in its name ``SUCCESSION_SECONDS`` after it was found.
+        """
         return self.name != self.own_name and now - self.found_at > SUCCESSION_SECONDS
 
 

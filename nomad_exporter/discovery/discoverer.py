@@ -29,7 +29,10 @@ RETRY_SECONDS = 5.0
 """The longest interval while a region has no leader or has never answered, so that a new cluster is found quickly."""
 
 SERVER_CHANGE_SECONDS = 1.0
-"""The delay of the next round after a poll has shown that the servers changed. More polls can arrive meanwhile."""
+"""The delay of the next round after a poll has shown that the servers changed.
+
+Changes that other polls show during the delay need no round of their own.
+"""
 
 CLIENT_CHANGE_SECONDS = 5.0
 """The delay after a client has changed. It is longer, because a large fleet replaces clients all the time."""
@@ -39,8 +42,8 @@ class Discoverer:
     """Runs the rounds of discovery, and keeps the newest discovery of each cluster. Safe for threads.
 
     A round reads the polled agents from ``store``, and the lists of nodes from ``regions``. ``transport`` creates the
-    transport to an agent that a round asks. A round runs inside the context manager ``waiting``, so that polls go on
-    meanwhile. ``on_round`` is called after each round.
+    transport to an agent that a round asks. A round mostly waits for the network, so it runs inside the context manager
+    ``waiting``, which lets other polls compute meanwhile. ``on_round`` is called after each round.
     """
 
     def __init__(
@@ -108,7 +111,7 @@ class Discoverer:
         with self._waiting():
             after = refresh(before, context)
         with self._lock:
-            # If a reload has changed the seeds meanwhile, the result follows rules that no longer apply.
+            # If a reload has changed the seeds meanwhile, discard the result, because it is based on the old seeds.
             if self._discoveries.get(cluster) is before:
                 self._discoveries[cluster] = after
         self._on_round()

@@ -54,7 +54,7 @@ def _node_ids_by_server(snapshots: Iterable[Snapshot]) -> dict[str, str]:
 
 
 def _names_of_polled_servers(snapshots: Iterable[Snapshot]) -> set[str]:
-    """Return the gossip names of the servers that have answered, or whose first polls have failed."""
+    """Return the gossip names of the servers whose first polls have ended, with an answer or with a failure."""
     names = set()
     for snapshot in snapshots:
         answer = snapshot.server_answer

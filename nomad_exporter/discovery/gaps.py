@@ -19,7 +19,7 @@ NO_SEED_REMEDY = (
 
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
-    """Return the verdict ``not_discovered`` if a gap leaves a question open; None if there is no such gap.
+    """Return the verdict ``not_discovered`` if a gap prevents an answer to a question; None if there is no such gap.
 
     The question is about the agents with these ``names``. If there are no names, it is about the whole clusters.
     """
@@ -35,6 +35,7 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
     needs_clients = question is not Question.QUORUM
     for region in discovery.regions.values():
         lacks_servers = not region.inventory.servers.by_name
+        # A region may have no clients at all. Only a round without a failure shows that none are missing.
         lacks_clients = region.last_success is None
         if lacks_servers or (needs_clients and lacks_clients):
             failure = region.inventory.failure

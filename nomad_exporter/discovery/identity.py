@@ -66,7 +66,8 @@ def ask_seeds(before: Discovery, context: RoundContext) -> SeedAnswers:
     for seed in before.seeds:
         address = seed.agent.address
         previous = before.seed_infos.get(address)
-        # The region that the seed is meant for: as answered before, or as configured, or as answered now.
+        # A seed is meant for the region of its earlier answer, or else for its configured region. If it has neither,
+        # its new answer decides.
         region = previous.region if previous else seed.agent.region
         try:
             info = ask_seed(seed, previous, context.with_half_the_time())

@@ -21,9 +21,11 @@ def name_nodes(
 ) -> NodeNames:
     """Return the names of the nodes of a region.
 
-    A node has the label ``agent`` of the discovered agent that runs it. The node of a listed client keeps its name on
-    the roster. ``node_ids_by_server`` has the node ID of each server that has answered, by gossip name. ``unlisted``
-    are agents that are already known not to be listed, which saves looking them up.
+    A node has the label ``agent`` of the discovered agent that runs it. The node of a listed client has the client's
+    name on the roster, without the region.
+
+    ``node_ids_by_server`` has the node ID of each server that has answered, by gossip name. ``unlisted`` are agents
+    that are already known not to be listed, which saves looking them up.
     """
     region = discovery.regions[region_name]
     names_by_id = {}

@@ -73,6 +73,7 @@ def _does_nomad_respond(snapshot: Snapshot) -> bool:
         return health.answer is not None
     if health.failure.reason is FailureReason.TIMEOUT:
         return health.answer is not None and snapshot.consecutive_failures <= 1
+    # An agent other than the expected agent is still a Nomad agent.
     return health.failure.reason is FailureReason.OTHER_AGENT
 
 

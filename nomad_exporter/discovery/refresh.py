@@ -43,7 +43,7 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
         try:
             regions[name] = _next_region(before, name, region, answers, context)
         except DiscoveryError as error:
-            # A seed that leads to another cluster explains more than any failure that follows from it.
+            # If a seed leads to another cluster, report that. It is the likely cause of any other failure.
             failure = answers.conflicts.get(name, error.failure)
             regions[name] = replace(region, inventory=replace(region.inventory, failure=failure))
     rebuilds = before.rebuilds + len(answers.rebuilt_regions)
@@ -54,7 +54,7 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
 def _still_valid_region(before: Discovery, name: str, answers: SeedAnswers) -> Region:
     """Return what was known of a region, without the parts that the new answers of the seeds have made invalid."""
     if not answers.infos_of(name):
-        # If the region had agents, they had the settings of a seed that now leads to another region.
+        # No seed leads to this region, or its seed now leads elsewhere. Without a seed, its agents have no settings.
         return Region()
     region = before.regions.get(name, Region())
     if name in answers.rebuilt_regions:
@@ -71,7 +71,8 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
     now = context.clock()
     first_seed = answers.infos_of(name)[0]
     roster = next_roster(region.roster, inventory, first_seed, presence, now.wall)
-    # A seed that leads to another cluster fails the round. But the known servers have kept the roster up to date.
+    # A seed that leads to another cluster fails the round. The failure is added only after the roster is built,
+    # because the inventory from the known servers is still good enough to show which agents are gone.
     if name in answers.conflicts:
         inventory = replace(inventory, failure=answers.conflicts[name])
     last_success = region.last_success if inventory.failure else now
@@ -95,13 +96,13 @@ def _read_inventory(
     """Read the clients of a region from one agent, and then search for its servers. Raises DiscoveryError."""
     seeds = answers.infos_of(name)
     answering_seeds = answers.answering_seeds(name)
-    own_ids = region.server_ids
+    known_ids = region.server_ids
     for seed in answering_seeds:
-        own_ids |= seed.server_ids
+        known_ids |= seed.server_ids
 
     candidates = _agents_to_ask(before, name, answers, context)
     try:
-        report = _best_report(candidates, seeds[0], region.inventory.clients, own_ids, context)
+        report = _best_report(candidates, seeds[0], region.inventory.clients, known_ids, context)
     except DiscoveryError:
         if not answering_seeds:
             # The user has configured the seed, so its failure says more than the failure of a discovered server.
@@ -112,7 +113,7 @@ def _read_inventory(
         seeds=seeds,
         seed_answers=[seed.answer for seed in answering_seeds],
         previous=region.inventory.servers,
-        own_ids=own_ids | server_identifiers(report.gossip),
+        known_ids=known_ids | server_identifiers(report.gossip),
         presence=presence,
         context=context,
     )
@@ -130,7 +131,7 @@ def _agents_to_ask(before: Discovery, name: str, answers: SeedAnswers, context: 
 
 
 def _best_report(
-    candidates: Sequence[Agent], seed: SeedInfo, cached: Clients, own_ids: frozenset[str], context: RoundContext
+    candidates: Sequence[Agent], seed: SeedInfo, cached: Clients, known_ids: frozenset[str], context: RoundContext
 ) -> _AgentReport:
     """Ask the candidates in turn, and return the first report whose inventory is current.
 
@@ -138,15 +139,16 @@ def _best_report(
     """
     first_report = None
     failures = []
-    stored_nodes = _stored_nodes(seed.region, own_ids, context)
+    stored_nodes = _stored_nodes(seed.region, known_ids, context)
     for agent in candidates:
+        # A candidate that hangs must leave time for the candidates after it.
         is_last = agent is candidates[-1]
         agent_context = context if is_last else context.with_half_the_time()
         try:
             with context.connect(agent) as wire:
                 ask = partial(agent_context.ask, wire)
                 gossip = [member for member in ask(MEMBERS).members if member.region == seed.region]
-                _require_own_cluster(gossip, own_ids)
+                _require_known_cluster(gossip, known_ids)
                 inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
         except DiscoveryError as error:
             failures.append(error.failure.at(agent.address))
@@ -165,24 +167,24 @@ def _best_report(
     raise DiscoveryError(_NO_SERVERS)
 
 
-def _require_own_cluster(gossip: Sequence[Member], own_ids: frozenset[str]) -> None:
-    """Raise DiscoveryError unless the gossip has a server with one of ``own_ids``, or any server if no ID is known."""
+def _require_known_cluster(gossip: Sequence[Member], known_ids: frozenset[str]) -> None:
+    """Raise DiscoveryError unless gossip has a server with one of ``known_ids``, or any server if no ID is known."""
     if not gossip:
         raise DiscoveryError(_NO_SERVERS)
     # Another cluster may have reused the address of a dead server.
-    if own_ids and own_ids.isdisjoint(server_identifiers(gossip)):
+    if known_ids and known_ids.isdisjoint(server_identifiers(gossip)):
         raise DiscoveryError(OTHER_CLUSTER)
 
 
-def _stored_nodes(region: str, own_ids: frozenset[str], context: RoundContext) -> Nodes | None:
+def _stored_nodes(region: str, known_ids: frozenset[str], context: RoundContext) -> Nodes | None:
     """Return the list of nodes from the store of regions, so that the round need not fetch the list again.
 
-    Return None unless the list is recent and came from a server with one of ``own_ids``.
+    Return None unless the list is recent and came from a server with one of ``known_ids``.
     """
     listing = context.find_nodes(region)
     if listing is None or context.clock().since(listing.answered) > context.max_age:
         return None
-    if not listing.server.id or listing.server.id not in own_ids:
+    if not listing.server.id or listing.server.id not in known_ids:
         return None
     # If another process now answers at the server's address, the cluster may have been rebuilt with other nodes.
     for snapshot in context.polled:

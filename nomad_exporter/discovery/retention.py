@@ -16,7 +16,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.regions.nodes.model import DOWN, Node
 
 LOST_SECONDS = 900.0
-"""How long a dead machine is polled after the servers have given it up. Its alert needs ten minutes."""
+"""How long a dead machine is polled after the servers have given it up. An alert may need ten minutes to fire."""
 
 
 def kept_servers(
@@ -27,6 +27,7 @@ def kept_servers(
         registration = server_registration(member)
         server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address)
         previous = before.get(server.key)
+        # A leaving server counts as alive even if it no longer responds. So it is dropped as soon as it has left.
         if member.status == "leaving" or presence.is_answering(member.id, address):
             yield server
         elif member.status != "left":
@@ -50,7 +51,7 @@ def _is_recently_lost_server(server: DiscoveredAgent, before: Roster, servers: S
 
 
 def _is_replaced(server: DiscoveredAgent, before: Roster, servers: Servers, now: float) -> bool:
-    """Return whether a newer server has recently joined, and the region has as many servers as it expects."""
+    """Return whether a newer server has recently joined, and the living servers reach ``bootstrap_expect``."""
     alive_members = [member for member in servers.members if member.status == "alive"]
     for member in alive_members:
         if member.expect.isdecimal() and int(member.expect) > len(alive_members):
@@ -78,6 +79,7 @@ def kept_clients(
         address = clients.address(node, seed)
         is_lookup_pending = node.id in clients.needs_address_lookup and node not in clients.details
         if previous and is_selected and is_lookup_pending:
+            # The node has changed, and its details could not be read again. Keep polling it at its known address.
             address = previous.address
 
         # A client that is cut off from its servers still runs, and a liveness probe must still find it.

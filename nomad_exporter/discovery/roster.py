@@ -49,7 +49,7 @@ def _resolve_shared_addresses(agents: Iterable[DiscoveredAgent], presence: Prese
             yield agent
             continue
         owner = owners.setdefault(agent.address, agent)
-        # The address of a server is a guess, so only gossip can say that the server has gone.
+        # The address of a server is a guess. So a server stays despite a shared address, unless gossip has given it up.
         is_present_server = agent.role is Role.SERVER and (agent.is_alive or not agent.registration.is_given_up)
         if owner is agent or is_present_server:
             yield agent

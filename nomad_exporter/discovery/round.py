@@ -23,7 +23,7 @@ Ask = Callable[[Source[Any]], Any]
 """Polls a source of one agent, and returns the answer. Raises DiscoveryError."""
 
 MAX_SERVERS = 7
-"""How many servers of a region a round asks in turn."""
+"""The most servers that one step of a round asks, one after the other."""
 
 
 class DiscoveryError(Exception):

@@ -32,7 +32,7 @@ class SeedInfo(NamedTuple):
     """
 
     seed: Seed
-    """The configured seed. If it has no TLS server name and needs one, it has the name that discovery found."""
+    """The configured seed. If no TLS server name is configured, the seed has the name that discovery found to work."""
     region: str
     advertised: Address
     """The address of the HTTP API that the agent advertises."""
@@ -66,7 +66,8 @@ class SeedInfo(NamedTuple):
     @property
     def has_cluster(self) -> bool:
         """Whether the agent belongs to a cluster. A new server belongs to none until it has a Raft configuration."""
-        return self.answer.member is None or bool(self.answer.configuration)
+        is_client = self.answer.member is None
+        return is_client or bool(self.answer.configuration)
 
     def admit(self, role: Role, address: Address | None) -> Agent | Refusal:
         """Return the agent of the seed's region at a discovered address, or why it must not be contacted."""

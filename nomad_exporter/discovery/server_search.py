@@ -32,7 +32,7 @@ class ServerSearch:
     """What the seeds have answered to ``self`` in this round."""
     previous: Servers
     """The result of the previous round."""
-    own_ids: frozenset[str]
+    known_ids: frozenset[str]
     """The IDs of the servers that belong to the region. The search ignores what any other server says."""
     presence: Presence
     context: RoundContext
@@ -55,7 +55,7 @@ class ServerSearch:
         servers = {member.name: Server(member, self._find_address(member)) for member in members}
         voters = _reported_voters(answers) or self._ask_for_voters(servers.values())
         for voter in _voters_outside_gossip(voters, members)[:MAX_SERVERS]:
-            server = self._ask_for_name(voter)
+            server = self._identify_voter(voter)
             if server:
                 servers[server.member.name] = server
         return Servers(servers, frozenset(server_key(voter) for voter in voters))
@@ -68,7 +68,7 @@ class ServerSearch:
         servers = []
         for snapshot in self.context.polled:
             answer = snapshot.server_answer
-            if answer is None or answer.member is None or answer.member.id not in self.own_ids:
+            if answer is None or answer.member is None or answer.member.id not in self.known_ids:
                 continue
             if not snapshot[SELF].failure and not is_unresponsive(snapshot):
                 servers.append(snapshot)
@@ -102,7 +102,7 @@ class ServerSearch:
                 return answer.voters
         return ()
 
-    def _ask_for_name(self, voter: RaftServer) -> Server | None:
+    def _identify_voter(self, voter: RaftServer) -> Server | None:
         """Ask a voter that gossip lacks to describe itself. Return None if the voter does not answer."""
         for address in self._guess_addresses(voter.address):
             answer = self._ask_self_at(address)

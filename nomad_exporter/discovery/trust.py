@@ -58,7 +58,10 @@ A name such as ``server.global.nomad`` fits only one role, and ``localhost`` fit
 
 
 def needs_allow(seed: Seed, address: Address) -> bool:
-    """Return whether a credential would be sent to ``address`` without any proof of who receives it."""
+    """Return whether ``address`` may be contacted only if it is in one of the networks of ``Seed.allow``.
+
+    That is the case if a credential would be sent without any proof of who receives it.
+    """
     has_credentials = seed.agent.credentials != Credentials()
     is_verified = address.scheme == "https" and not seed.agent.tls.skip_verify
     return has_credentials and not is_verified
