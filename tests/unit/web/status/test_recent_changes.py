@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
 
 from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.changes.events import (
     ClusterEvent,
     CombinedEvent,
@@ -258,3 +260,69 @@ def test_event_of_a_removed_agent_keeps_its_addresses() -> None:
     assert texts(leader_changed(0, "gone", "10.0.0.1:4647", "10.0.0.2:4647")) == [
         "gone leader changed from 10.0.0.1:4647 to 10.0.0.2:4647"
     ]
+
+
+# Agents of two clusters have the same name.
+
+LAB_S1 = ("lab", "s1")
+PROD_S1 = ("prod", "s1")
+
+
+def namesake_texts(*events: DatedEvent, agents: tuple[AgentKey, ...] = ()) -> list[str]:
+    """Return the rows, the oldest first, of a fleet that has an agent s1 in each of two clusters."""
+    namesakes = Names(Snapshot(replace(agent("s1"), cluster=name)) for name in ("lab", "prod"))
+    newest_first = recent_changes(events, agents, namesakes, NOW + 1000.0)
+    return [f"{row.subject} {row.message}" for row in reversed(newest_first)]
+
+
+@pytest.mark.parametrize(
+    ("in_lab", "in_prod", "expected"),
+    [
+        pytest.param(
+            OUTAGE,
+            live(20, VerdictReason.UNRESPONSIVE),
+            ["lab/s1 stopped responding", "prod/s1 stopped responding"],
+            id="outage begins",
+        ),
+        pytest.param(OUTAGE, RECOVERED, ["lab/s1 stopped responding"], id="outage ends"),
+        pytest.param(
+            [*OUTAGE, live(10)],
+            RESTARTED,
+            ["lab/s1 responds again, away for 10s", "prod/s1 restarted"],
+            id="restart",
+        ),
+        pytest.param(
+            [ready(0, VerdictReason.NO_LEADER)],
+            ready(20, VerdictReason.NO_LEADER),
+            ["lab/s1 not ready", "prod/s1 not ready"],
+            id="not ready",
+        ),
+        pytest.param([ready(0, VerdictReason.NO_LEADER)], ready(20), ["lab/s1 not ready"], id="ready again"),
+    ],
+)
+def test_event_does_not_join_the_episode_of_a_namesake(
+    in_lab: Sequence[DatedEvent], in_prod: DatedEvent, expected: list[str]
+) -> None:
+    lab_events = [about(LAB_S1, dated) for dated in in_lab]
+
+    assert namesake_texts(*lab_events, about(PROD_S1, in_prod)) == expected
+
+
+def test_combined_recovery_does_not_end_the_outage_of_a_namesake() -> None:
+    outage = about(LAB_S1, live(0, VerdictReason.UNRESPONSIVE))
+    others_recover = combined_with_others(about(PROD_S1, live(10)))
+
+    assert namesake_texts(outage, others_recover, about(LAB_S1, live(30))) == [
+        "2 agents live",
+        "lab/s1 responds again, away for 30s",
+    ]
+
+
+def test_page_of_an_agent_has_no_events_of_its_namesake() -> None:
+    events = (
+        about(LAB_S1, polled(0, Event.RESTARTED)),
+        about(PROD_S1, polled(20, Event.RESTARTED)),
+        combined_with_others(about(PROD_S1, live(40))),
+    )
+
+    assert namesake_texts(*events, agents=(LAB_S1,)) == ["lab/s1 restarted"]
