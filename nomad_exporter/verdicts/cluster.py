@@ -78,15 +78,18 @@ class ClusterState:
     name: str
     region: str
     is_polled: bool = True
-    """Whether each agent was polled at some time. Only then is the cluster exported."""
+    """Whether there has been a moment at which every agent of the cluster had been polled.
+
+    Only then is the cluster exported. The value stays True when agents are added.
+    """
     has_unpolled: bool = False
-    """Whether an agent of this cluster, in any region, has not been polled yet."""
+    """Whether an agent of this cluster, in any region, awaits its first polls now. Discovered clients do not count."""
     servers: AgentCounts | None = None
     """The number of servers in each state; None if no agent is a server."""
     clients: AgentCounts | None = None
     """The number of clients in each state; None if no agent is a client."""
     has_unknown_roles: bool = False
-    """Whether the role of an agent is neither reported nor configured."""
+    """Whether any agent has neither a reported nor a configured role."""
     has_leader: bool = False
     """Whether a server has recently reached its leader."""
     is_out_of_reach: bool = False
@@ -100,7 +103,7 @@ class ClusterState:
 
     @property
     def key(self) -> RegionKey:
-        """The labels of the cluster, under which the store of regions has its listings."""
+        """The cluster's name and region, as a key into the store of regions."""
         return RegionKey(self.name, self.region)
 
     @property
@@ -152,7 +155,7 @@ class ClusterState:
 
     @property
     def is_as_planned(self) -> bool:
-        """Whether the cluster lacks failure tolerance only because it was planned with too few voters."""
+        """Whether the cluster lacks failure tolerance only because it is meant to have just one or two voters."""
         return self.is_small and self.status is ClusterStatus.NO_TOLERANCE
 
     @property
@@ -189,7 +192,7 @@ def cluster_states(
     thresholds: Thresholds,
     fleet: Sequence[Snapshot] = (),
 ) -> list[ClusterState]:
-    """Return the state of each cluster and region, in the order of their first agents.
+    """Return the state of each cluster and region, in the order in which they first occur in ``evaluations``.
 
     ``evaluations`` must include all servers. Agents are counted by state only if their evaluations have the verdicts
     ``live`` and ``ready``. An agent that a reload has just added is counted once it has been polled.
@@ -200,7 +203,7 @@ def cluster_states(
     servers whose region is not known.
     """
     unpolled_agents = [evaluation.snapshot.agent for evaluation in evaluations if not evaluation.snapshot.is_polled]
-    # Discovered clients do not count here. They arrive all the time, and the servers vouch for their role.
+    # Discovered clients do not count here. New clients join all the time, and none of them can be a voter.
     unpolled_clusters = {agent.cluster for agent in unpolled_agents if not (agent.is_discovered and agent.is_client)}
     if unpolled_agents:
         evaluations = _without_new_agents(evaluations)
@@ -288,12 +291,13 @@ def _is_discovered_and_lost(server: Snapshot) -> bool:
 def _distinct_quorums(servers: Iterable[Evaluation]) -> tuple[QuorumState, ...]:
     """Return one quorum state for each Raft group of these servers."""
     states = [server.quorum_state for server in servers if server.quorum_state]
+    # The servers of one group have the same set of agents in their states, so that set identifies the group.
     states_by_agents = {state.agents: state for state in states}
     return tuple(states_by_agents.values())
 
 
 def _is_out_of_reach(servers: Sequence[Snapshot]) -> bool:
-    has_any_answered = any(server.roles for server in servers)
+    has_any_answered = any(server.roles for server in servers)  # Only an answer fills in the roles.
     return not has_any_answered and any(may_listen_elsewhere(server) for server in servers)
 
 
@@ -326,7 +330,7 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
     if cluster.quorum is None:
         return _verdict_without_voters(cluster)
     effect = "losing one more would lose quorum"
-    for state in (cluster.quorum, *cluster.quorum.others):
+    for state in (cluster.quorum, *cluster.quorum.alternatives):
         problem = find_problem(state, effect, is_healthy_voter=True, may_be_healthy_voter=True)
         if problem:
             return problem

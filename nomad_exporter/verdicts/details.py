@@ -13,7 +13,10 @@ from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.reasons import Question
 
 NOMAD_HEALTH = "health"
-"""The question that asks for Nomad's own health check. It is no ``Question``, as the exporter only passes it on."""
+"""The name by which a user asks for Nomad's own health check instead of a verdict.
+
+The exporter only passes that check on, so the name is not a member of ``Question``.
+"""
 
 Detail = str | int | float | bool | Sequence[str]
 Details = Mapping[str, Detail]
@@ -127,8 +130,8 @@ def verdict_age(evaluation: Evaluation, question: Question, now: Instant) -> flo
     as the newest poll.
     """
     state = evaluation.quorum_state
-    if question is Question.QUORUM and state and state.oldest_evidence is not None:
-        return state.oldest_evidence
+    if question is Question.QUORUM and state and state.oldest_evidence_age is not None:
+        return state.oldest_evidence_age
     last_poll_ended = evaluation.snapshot.last_poll_ended
     if last_poll_ended is None:
         return None

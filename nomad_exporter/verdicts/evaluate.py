@@ -67,7 +67,7 @@ class Evaluation(NamedTuple):
 
     @property
     def is_readiness_known(self) -> bool:
-        """Whether the verdict ``ready`` is about the agent, and not about a lack of polls."""
+        """Whether the verdict ``ready`` describes the agent. False if polls are missing, or if they prove nothing."""
         verdict = self.verdicts[Question.READY]
         if verdict.reason in NOT_POLLED_REASONS:
             return False
@@ -100,9 +100,9 @@ def evaluate(
 
     evaluations = []
     for snapshot in selected:
-        server = quorums.get(snapshot.agent.key)
+        quorum = quorums.get(snapshot.agent.key)
         known_servers = servers_by_cluster.get(snapshot.agent.cluster, NO_KNOWN_SERVERS)
-        evaluations.append(evaluate_agent(snapshot, server, now, thresholds, questions, known_servers=known_servers))
+        evaluations.append(evaluate_agent(snapshot, quorum, now, thresholds, questions, known_servers=known_servers))
     return evaluations
 
 
@@ -115,7 +115,10 @@ def evaluate_agent(
     *,
     known_servers: KnownServers = NO_KNOWN_SERVERS,
 ) -> Evaluation:
-    """Evaluate the verdicts about one agent. ``server`` is None unless the agent is a server with a view."""
+    """Evaluate the verdicts about one agent.
+
+    ``server`` is what ``server_quorums`` returned for the agent, or None if it returned nothing, as for a client.
+    """
     verdicts: dict[Question, Verdict] = {}
     for question in questions:
         if question is Question.QUORUM:

@@ -11,6 +11,7 @@ from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report
 from nomad_exporter.verdicts.verdict import Verdict
 
+# A summary does not show the question of these verdicts, so any question that fits the reason will do.
 _ALL_OK = Verdict(Question.LIVE, VerdictReason.OK, "")
 _NO_CLUSTER = Verdict(Question.QUORUM, VerdictReason.UNKNOWN, "Do not stop a server: no cluster is known.")
 _NO_AGENT = Verdict(Question.READY, VerdictReason.NOT_DISCOVERED, "No agent is known.")

@@ -29,7 +29,7 @@ _TLS_REASONS = (FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED)
 
 
 def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
-    """Return whether the agent is live: fewer than ``failure_threshold`` health polls in a row had no response.
+    """Return the live verdict. An agent is live until ``failure_threshold`` health polls in a row had no response.
 
     Any HTTP status from Nomad is a response, and so is any TLS error. An error from a gateway is not a response of the
     agent. If no recent poll proves anything, the agent counts as live.
@@ -69,7 +69,10 @@ def _count_recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresho
 
 
 def may_listen_elsewhere(snapshot: Snapshot) -> bool:
-    """Return whether a server has never answered at the address that discovery guessed, but is alive in gossip."""
+    """Return whether a server probably runs, but has its HTTP API at another address than discovery guessed.
+
+    That is the case if the server has never answered at that address, and gossip does not say that it failed or left.
+    """
     registration = snapshot.agent.registration
     if registration is None or registration.role is not Role.SERVER:
         return False
@@ -77,7 +80,7 @@ def may_listen_elsewhere(snapshot: Snapshot) -> bool:
 
 
 def _was_never_reached(snapshot: Snapshot) -> bool:
-    """Return whether a discovered agent has never shown its ID at the address that discovery has for it."""
+    """Return whether a discovered agent has never answered ``self``, the only answer that proves its identity."""
     return snapshot.agent.is_discovered and snapshot[SELF].answer is None
 
 

@@ -43,7 +43,7 @@ _SHOWN_BY_SELF = {
     Role.SERVER: (VerdictReason.NOT_YET_VOTER, VerdictReason.LEADER_CONTACT_LOST, VerdictReason.RAFT_APPLY_LAG),
     Role.CLIENT: (VerdictReason.NOT_REGISTERED, VerdictReason.SERVERS_UNREACHABLE),
 }
-"""The problems of each role that only ``self`` shows, and that Nomad's own health check misses."""
+"""The problems of each role that the exporter finds in ``self``, and that Nomad's own health check may miss."""
 
 _HEARTBEAT_TTL = "client.heartbeat_ttl"
 
@@ -53,8 +53,9 @@ _not_ready = partial(Verdict, Question.READY)
 def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     """Return whether the agent can do its work in each of its roles. The first problem decides.
 
-    A fault of the exporter does not make the agent unready. If the fault hides ``health``, the last answer holds for a
-    limited time. If the fault hides ``self``, Nomad's own health check decides.
+    A fault of the exporter does not make the agent unready. If such a fault makes the polls of ``health`` fail, the
+    last answer stays valid for ``max_age``. If the fault makes only the polls of ``self`` fail, Nomad's own health
+    check decides.
     """
     problem = (
         _find_health_poll_problem(snapshot, now, thresholds)
@@ -107,12 +108,12 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
         return _not_ready(VerdictReason.STARTING, "/v1/agent/health has not been polled yet.")
 
     failure = state.failure
-    evidence = state.evidence
-    if failure and failure.is_own and evidence and now.since(evidence.ended) <= thresholds.max_age:
+    last_conclusive = state.evidence
+    if failure and failure.is_own and last_conclusive and now.since(last_conclusive.ended) <= thresholds.max_age:
         # The exporter is at fault, so the last poll that proved anything still holds. A good answer holds only while
         # nothing suggests that the agent has restarted.
-        if isinstance(evidence.outcome, Failure):
-            failure = evidence.outcome
+        if isinstance(last_conclusive.outcome, Failure):
+            failure = last_conclusive.outcome
         elif _is_only_fault_of_exporter(snapshot, failure):
             return None
 
@@ -154,7 +155,7 @@ def _find_health_problem(health: Health | None) -> Verdict | None:
 
 
 def _health_reason(health: Health, role: Role, message: str) -> VerdictReason:
-    # A server that is healthy only with ?stale does not reach its leader.
+    # With ?stale, a server passes the check if it merely knows a leader. The plain check must reach that leader.
     if role is Role.SERVER and health.stale.checks[role].ok:
         return VerdictReason.LEADER_UNREACHABLE
     for phrase, reason in HEALTH_MESSAGES[role]:
@@ -241,7 +242,7 @@ def _find_server_problem(snapshot: Snapshot, thresholds: Thresholds) -> Verdict 
         return _not_ready(VerdictReason.NOT_YET_VOTER, f"The server {membership} its own Raft configuration.")
 
     last_contact = agent_self.numbers.get("raft.last_contact", 0.0)
-    # A healthy answer through the leader is newer evidence than an old last contact.
+    # If the server has reached its leader since it reported last_contact, that value is out of date.
     if last_contact > thresholds.max_leader_contact and not _has_reached_leader_since_self(snapshot):
         limit = humanize(thresholds.max_leader_contact)
         message = f"The server last heard from its leader {humanize(last_contact)} ago (maximum {limit})."
@@ -287,7 +288,7 @@ def _find_client_problem(agent_self: AgentSelf | None, thresholds: Thresholds) -
     """Return a problem if the agent is a client that is not registered or has missed its heartbeat."""
     if agent_self is None or Role.CLIENT not in agent_self.roles:
         return None
-    if _HEARTBEAT_TTL in agent_self.null_paths:
+    if _HEARTBEAT_TTL in agent_self.null_paths:  # Nomad reports a TTL of 0s, which is decoded as null.
         return _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
     ttl = agent_self.numbers.get(_HEARTBEAT_TTL)
     heartbeat_age = agent_self.numbers.get("client.last_heartbeat")

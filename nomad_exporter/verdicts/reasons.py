@@ -63,7 +63,7 @@ class ReasonRow:
     yes: tuple[Question, ...] = ()
     """The questions that the reason answers with yes."""
     is_conclusive: bool = True
-    """Whether the reason proves a fault of the agent. False if too little is known for that."""
+    """Whether the reason needs no further proof. If False, the cause may be a fault of the exporter's polls."""
 
 
 _LIVE = (Question.LIVE,)

@@ -29,7 +29,7 @@ class CheckState(IntEnum):
 
 
 SEVERITY = (CheckState.CRITICAL, CheckState.UNKNOWN, CheckState.WARNING, CheckState.OK)
-"""The states, the worst first."""
+"""The states, the worst first. This order differs from the order of the exit codes."""
 
 
 def check_state(verdict: Verdict, is_proven: bool) -> CheckState:

@@ -1,4 +1,4 @@
-"""What the polls of one server prove: whether the server is healthy, unresponsive or lost."""
+"""What the polls of one server prove: whether the server is healthy, unresponsive or lost, or nothing at all."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
-    """Return whether a server has recently reported itself healthy through its leader, and has responded since."""
+    """Return whether a server has recently passed the health check that must reach its leader.
+
+    Return False if a later poll had no response.
+    """
     return (
         snapshot.reaches_leader
         and snapshot[HEALTH].age(now) <= thresholds.max_evidence_age
@@ -19,7 +22,7 @@ def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool
 
 def is_unresponsive(snapshot: Snapshot) -> bool:
     """Return whether the agent itself did not respond to its newest poll, not even with an error."""
-    if snapshot.other_agent:
+    if snapshot.other_agent:  # The responses come from another agent, which has taken over the address.
         return True
     # Not every failure counts. An unknown host name, for example, proves nothing about the agent.
     failure = snapshot[HEALTH].failure

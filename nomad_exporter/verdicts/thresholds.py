@@ -8,7 +8,7 @@ from functools import cached_property
 from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 
 HEALTH_AGE_INTERVALS = 3
-"""The maximum age of a health answer, in health intervals."""
+"""After how many health intervals without an answer the polls of health are overdue."""
 
 EVIDENCE_INTERVALS = 2
 """The maximum age of a health answer that proves a voter healthy, in health intervals."""
@@ -31,7 +31,7 @@ class Thresholds:
     max_apply_lag: int = 1000
     """How many committed entries a ready server may have left to apply."""
     lagging_answers: int = 2
-    """How many answers in a row without the leader's entries prove that a server does not store them."""
+    """In how many answers in a row a server must lack committed entries before it counts as not storing them."""
     trust_gossip: bool = False
     """Whether gossip is accepted as the only evidence about a voter."""
     autopilot: bool = False
@@ -46,7 +46,7 @@ class Thresholds:
 
     @cached_property
     def max_health_age(self) -> float:
-        """The maximum age of the newest health answer. An older answer means that polling has stalled."""
+        """The age at which the next health answer is overdue. ``stall_timeout`` says when polling has stalled."""
         return HEALTH_AGE_INTERVALS * self.max_health_interval
 
     @cached_property

@@ -29,7 +29,7 @@ class Verdict:
 
     @property
     def is_assumed(self) -> bool:
-        """Whether the answer is yes only because nothing speaks against it."""
+        """Whether the answer is yes only by default, because the exporter has not polled the agent."""
         return self.ok and self.reason in NOT_POLLED_REASONS
 
     @property
@@ -38,7 +38,11 @@ class Verdict:
         return self.own_remedy or VERDICT_REASONS[self.reason].remedy
 
     def is_proven(self, failures: Collection[Failure]) -> bool:
-        """Return whether the verdict proves something about the agent, given the failed polls that it rests on."""
+        """Return whether the verdict can be blamed on the agent, given the failed polls that it rests on.
+
+        Return False only for a no with an inconclusive reason, if polls failed and none of them says anything about
+        the agent. An example is a token that the agent rejects.
+        """
         if self.ok or not failures or VERDICT_REASONS[self.reason].is_conclusive:
             return True
         return any(self._is_evidence(failure) for failure in failures)

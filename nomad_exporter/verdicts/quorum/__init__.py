@@ -12,4 +12,15 @@ The verdict is reached in these steps:
 5. ``server``: decide whether one server may be stopped. ``messages`` and ``remedies`` explain the decision.
 
 ``agent`` is the entry point for any agent. It passes clients on to ``client``.
+
+Each voter is in one of three conditions:
+
+- *proven healthy*: every source of evidence that should know the voter reports it healthy.
+- *unhealthy*: at least one source reports it unhealthy. If the voter also acknowledges no entry, it is *lost*.
+- *unknown*: neither of these, for example because a source has no answer, or because gossip is the only source.
+
+A monitored agent that has not answered as a server has no view. Two words describe such an agent:
+
+- *unseen*: discovery knows which server the agent is, so only that voter lacks evidence.
+- *unidentified*: the agent is listed in the configuration and may be a server. It may be any voter without a view.
 """

@@ -47,7 +47,7 @@ class ServerQuorum(NamedTuple):
 def server_quorums(
     fleet: Iterable[Snapshot], agents: Collection[AgentKey], now: Instant, thresholds: Thresholds
 ) -> Mapping[AgentKey, ServerQuorum]:
-    """Return the view and the quorum state of each server in the Raft groups of ``agents``.
+    """Return the view and the quorum state of each server that is in a Raft group with one of the ``agents``.
 
     A server without a view is missing from the result.
     """

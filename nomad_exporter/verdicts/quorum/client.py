@@ -117,7 +117,7 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     if _has_server_name(client, servers):
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, _ASK_ABOUT_THE_SERVER)
-    unnamed = _unnamed_voters_near(client, servers)
+    unnamed = _unnamed_voters_in_region(client, servers)
     if unnamed:
         message = (
             f"Do not stop: a client answers under the name {name}, but a voter whose name is not known may have this "
@@ -130,7 +130,7 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     return _NOT_A_VOTER
 
 
-def _unnamed_voters_near(client: Snapshot, servers: KnownServers) -> list[str]:
+def _unnamed_voters_in_region(client: Snapshot, servers: KnownServers) -> list[str]:
     """Return the addresses of the unnamed voters in the client's region, or in all regions if that is not known."""
     if client.known_region:
         return servers.unnamed_voters.get(client.known_region, [])

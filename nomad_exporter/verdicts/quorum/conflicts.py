@@ -23,6 +23,8 @@ class _Span(NamedTuple):
 def has_conflict(group: Sequence[View]) -> bool:
     """Return whether healthy servers with fresh and stable views contradict each other.
 
+    A view is stable if the server has reported the same leader and voters in two answers in a row.
+
     Servers contradict each other if they report different leaders, different voters, or different servers at the
     address of a voter.
     """

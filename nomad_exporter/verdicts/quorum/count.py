@@ -90,9 +90,10 @@ def is_safe(healthy: int, quorum_size: int, is_healthy_voter: bool) -> bool:
 
 
 def basis(all_evidence: Collection[Evidence], trust_gossip: bool = False) -> EvidenceSource | None:
-    """Return the weakest source that a healthy voter depends on, or None if no voter is healthy.
+    """Return how strong the evidence for the healthy voters is, or None if no voter is healthy.
 
-    A voter depends on its strongest source. Direct evidence is the strongest, followed by autopilot and then gossip.
+    Take the strongest source of each healthy voter, and return the weakest of these sources. Direct evidence is the
+    strongest, followed by autopilot and then gossip.
     """
     strongest_sources = [
         max(evidence, key=_strength) for evidence in all_evidence if is_proven_healthy(evidence, trust_gossip)

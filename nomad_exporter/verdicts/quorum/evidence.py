@@ -60,7 +60,10 @@ def collect_evidence(
 
 
 def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
-    """Return whether the voter is alive in the gossip of every witness, or None if no witness reports its members."""
+    """Return whether the voter is alive in the gossip of every witness, or None if no witness reports its members.
+
+    A witness is a healthy server with a credible view.
+    """
     if lookup.alive_for_all is None:
         return None
     return server_key(voter) in lookup.alive_for_all
@@ -71,6 +74,7 @@ def _direct_evidence(
 ) -> bool | None:
     """Return whether all ``views`` at the voter's address prove that the voter is healthy and keeps up."""
     unconfirming = [view for view in views if not view.confirms(voter, authoritative)]
+    # A view that does not confirm the voter speaks against the voter, unless the view's polls prove nothing at all.
     if any(not view.is_unproven for view in unconfirming):
         return False
     if unconfirming:
@@ -103,12 +107,13 @@ def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool
         return None
 
     if own_log.is_compared or server is leader:
+        # A follower's newest answer was compared with its leader's commit index, and no entry was missing.
         return True
     if leader_log is None:
         # There is no log to compare with. So autopilot must vouch for the server, unless gossip alone is trusted.
         return True if thresholds.autopilot or thresholds.trust_gossip else None
-    # The server answered right after the exporter's start, or during an election. If the server has fewer entries than
-    # its leader, it may be behind, or the leader may only be busy.
+    # The answer could not be compared when it arrived, as happens right after the exporter's start or in an election.
+    # Missing entries prove no fault now, because a busy leader may have committed them after the server answered.
     return True if own_log.has_stored(leader_log) else None
 
 
@@ -167,7 +172,7 @@ def _find_loss_by_polls(
 
 
 def _find_loss_in_gossip(voter: RaftServer, lookup: ServerLookup, may_be_new: bool) -> Loss | None:
-    """Return why a voter without a view is lost to all witnesses, or None if it is not.
+    """Return why a voter without a view is lost if no witness has it alive in gossip. Otherwise return None.
 
     ``may_be_new`` says that the Raft configuration has just changed, so gossip may not have reported the voter yet.
     """

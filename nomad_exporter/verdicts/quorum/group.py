@@ -58,10 +58,10 @@ def _group_by_shared_voters(views: Sequence[View]) -> list[RaftGroup]:
 def credible_views(group: RaftGroup) -> Sequence[View]:
     """Return the views of the servers that are voters of their own Raft configuration, or all views if none is.
 
-    Any agent can report a configuration, even a client that claims to be a server.
+    Other views are not believed, because any agent can report a configuration, even a client that poses as a server.
     """
-    # If one or two servers return at new addresses, their Raft configuration keeps the old addresses. Then no server
-    # finds itself among the voters.
+    # If the servers of a cluster of one or two restart at new addresses, their Raft configuration keeps the old
+    # addresses. Then no server finds itself among the voters.
     return [view for view in group if view.is_voter] or group
 
 

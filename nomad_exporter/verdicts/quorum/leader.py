@@ -29,7 +29,8 @@ def find_leader(view: View, group: RaftGroup) -> RaftServer | None:
     for voter in view.voters:
         if voter.address == view.leader:
             return voter
-    # If one or two servers return at new addresses, their Raft configuration keeps the old addresses.
+    # No voter has the leader's address. That happens in a cluster of one or two servers that restart at new addresses,
+    # because their Raft configuration keeps the old addresses.
     return _find_leader_in_gossip(view, group) or _find_leader_by_claim(view, group)
 
 

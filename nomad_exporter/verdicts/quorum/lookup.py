@@ -30,7 +30,7 @@ class ServerLookup:
     unseen: Mapping[ServerKey, UnseenServer]
     """The discovered servers without a view, by each key that can identify them."""
     has_unidentified: bool
-    """Whether a listed agent has no view. That agent may be any voter that seems to be unmonitored."""
+    """Whether a listed agent may be a server but has no view. It may be any voter that seems to be unmonitored."""
 
     alive_for_all: frozenset[ServerKey] | None
     """The members that are alive in the gossip of every witness; None if no witness reports its members."""

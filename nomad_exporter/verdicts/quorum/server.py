@@ -33,7 +33,7 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
     """Return whether ``server`` may be stopped: its group has a leader and enough healthy voters without the server."""
     if state is None:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
-    for possible_state in (state, *state.others):
+    for possible_state in (state, *state.alternatives):
         problem = _find_server_problem(server, possible_state, thresholds)
         if problem:
             return problem
@@ -77,13 +77,14 @@ def find_problem(
     may_be_healthy_voter: bool,
     is_hanging_leader: bool = False,
 ) -> Verdict | None:
-    """Return why a server may not be stopped, or None if the numbers of this state permit the stop.
+    """Return why a server may not be stopped, or None if the group keeps its quorum without the server.
 
-    ``effect`` completes the message if too few voters would remain. The keyword arguments describe the server:
+    ``effect`` is a phrase for the message if too few voters would remain, such as "losing one more would lose quorum".
+    The keyword arguments describe the server:
 
     - ``is_healthy_voter``: the server is proven healthy, so its stop costs a healthy voter.
     - ``may_be_healthy_voter``: the server is a voter that no source reports unhealthy.
-    - ``is_hanging_leader``: the group needs this stop to elect a leader that works.
+    - ``is_hanging_leader``: the server leads, but its state machine hangs. Only its stop lets another server lead.
     """
     problem = _find_group_problem(state)
     if problem:
@@ -133,13 +134,15 @@ def _find_leader_problem(state: QuorumState) -> Verdict | None:
 
 
 def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
-    """Return a problem if a running voter has stopped counting, and no majority has been confirmed healthy since.
+    """Return a problem unless a majority was confirmed healthy after ``server`` stopped counting as a healthy voter.
 
-    The stop of a voter that does not count seems to cost nothing. But the voter may be in trouble only because another
-    voter has just died, and the exporter learns of that death only with the next poll of the other voter.
+    Stopping a voter that is not proven healthy seems to cost nothing. But the voter may be in trouble only because
+    another voter has just died, and the exporter learns of that death only with the next poll of the other voter.
+
+    The check does not apply to a non-voter, or to a server whose process is not running.
     """
     is_voter = any(server.is_view_of(voter) for voter in state.evidence)
-    if server.is_dead or not is_voter:
+    if server.is_process_down or not is_voter:
         return None
     trouble_began = server.changed_at
     if server.is_healthy:

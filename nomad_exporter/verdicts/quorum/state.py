@@ -29,7 +29,10 @@ from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 class VoterHealth(StrEnum):
-    """The health of a voter in metrics and reports: proven healthy, lost, or neither."""
+    """The health of a voter in metrics and reports: proven healthy, lost, or neither.
+
+    These words differ from ``count.py``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
+    """
 
     HEALTHY = "healthy"
     UNHEALTHY = "unhealthy"
@@ -62,7 +65,7 @@ class QuorumState:
     hanging_leader: RaftServer | None = None
     """The leader, if its state machine hangs. The cluster takes no writes until this server is stopped."""
     is_stalled: bool = False
-    """Whether the leader has entries that too few voters acknowledge."""
+    """Whether the leader has been unable to commit an entry for so long that it must have lost its majority."""
     may_be_stalled: bool = False
     """Whether an uncommitted entry is at least a second old, or of unknown age. The cause may be only a slow disk."""
     has_conflict: bool = False
@@ -75,13 +78,13 @@ class QuorumState:
     """The names of the group's monitored servers."""
     elected: Leader | None = None
     """The leader of the newest term that a server reports. This leader may be unhealthy."""
-    oldest_evidence: float | None = None
+    oldest_evidence_age: float | None = None
     """The age in seconds of the oldest answer to ``health`` that proves a server healthy."""
     confirmed_at: Mapping[RaftServer, Instant | None] = field(default_factory=dict)
     """The voters that are proven healthy, each with the arrival of the answer to ``health`` that confirmed it."""
     changed_at: Instant | None = None
     """When a healthy server last reported a change, such as an election."""
-    others: tuple[QuorumState, ...] = ()
+    alternatives: tuple[QuorumState, ...] = ()
     """One more state for each other set of voters that a healthy server reports. A stop must be safe in all states."""
 
     @cached_property
@@ -148,8 +151,8 @@ def build_quorum_state(
 ) -> QuorumState | None:
     """Build the quorum state of a Raft group. Return None if the authoritative view has no voters.
 
-    ``has_unidentified`` says that some listed agents have no view. Any voter that seems to be unmonitored may then be
-    one of these agents. ``unseen`` are the servers that only discovery identifies.
+    ``has_unidentified`` says that a listed agent may be a server but has no view. Any voter that seems to be
+    unmonitored may then be that agent. ``unseen`` are the servers that only discovery identifies.
     """
     authoritative = authoritative_view(group)
     if authoritative is None or not authoritative.voters:
@@ -162,8 +165,8 @@ def build_quorum_state(
     configurations = 1 + len(dissenting_views)
     if configurations > MAX_CONFIGURATIONS:
         return _as_conflict(state)
-    others = tuple(_state_by_view(view, group, lookup, thresholds) for view in dissenting_views)
-    return replace(state, others=others)
+    alternatives = tuple(_state_by_view(view, group, lookup, thresholds) for view in dissenting_views)
+    return replace(state, alternatives=alternatives)
 
 
 def _as_conflict(state: QuorumState) -> QuorumState:
@@ -224,7 +227,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         expected=authoritative.agent_self.bootstrap_expect,
         agents=frozenset(view.agent for view in group),
         elected=find_elected_leader(group, lookup),
-        oldest_evidence=max((view.health_age for view in healthy_views), default=None),
+        oldest_evidence_age=max((view.health_age for view in healthy_views), default=None),
         confirmed_at=confirmed_at,
         changed_at=latest(view.changed_at for view in healthy_views),
     )

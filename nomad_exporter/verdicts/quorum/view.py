@@ -54,13 +54,13 @@ class View:
     """What the server stores and applies; None if ``agent_self`` is too old."""
 
     is_healthy: bool
-    """Whether the server has recently reached its leader, and has responded since."""
+    """Whether the server has recently reached its leader, and no later poll was without a response."""
     is_unresponsive: bool
     """Whether the newest polls had no response at all."""
-    is_dead: bool
+    is_process_down: bool
     """Whether the server refused the newest poll of ``health``, which shows that its process does not run."""
     is_unproven: bool
-    """Whether the newest polls prove nothing about the server, because of a fault of the exporter."""
+    """Whether the newest poll of ``health`` failed without showing whether the server runs, or is too old."""
 
     health_age: float
     """The age of the newest answer to ``health`` in seconds."""
@@ -69,11 +69,14 @@ class View:
     self_answered_at: Instant
     """When ``agent_self`` arrived."""
     stable_since: Instant | None
-    """When an answer to ``self`` first repeated the leader and the voters; None if the newest answer changed them."""
+    """Since when the answers to ``self`` repeat the same leader and voters; None if the newest answer changed them."""
     unavailable_at: Instant | None
     """When the server last refused a connection, or a gateway reported it unavailable, after ``agent_self``."""
     changed_at: Instant | None
-    """When a healthy server last reported any change. For any other server, when it stopped being healthy."""
+    """For a healthy server, when it last reported a change, such as another leader.
+
+    For any other server, when it stopped reaching its leader. If that is not known, when it was last polled.
+    """
 
     @cached_property
     def voters(self) -> tuple[RaftServer, ...]:
@@ -104,7 +107,7 @@ class View:
         return (self.agent_self.member, *members)
 
     def is_view_of(self, server: RaftServer) -> bool:
-        """Return whether this view is reported by ``server``."""
+        """Return whether ``server`` is the server that reported this view."""
         return self.agent_self.member is not None and is_same_server(server, self.agent_self.member)
 
     @cached_property
@@ -114,7 +117,10 @@ class View:
         return member is not None and not self.voter_keys.isdisjoint(member_keys(member))
 
     def confirms(self, voter: RaftServer, authoritative: View) -> bool:
-        """Return whether this server is a ``voter`` of the ``authoritative`` view, is healthy, and still votes."""
+        """Return whether this view proves that ``voter`` is healthy and still has its vote.
+
+        ``authoritative`` is the view whose Raft configuration lists the voter.
+        """
         if not (self.is_healthy and self.is_view_of(voter)):
             return False
         # A server that was unavailable may have restarted, and may have returned without its vote. So a Raft
@@ -155,7 +161,7 @@ def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View
         replication=snapshot.replication if is_self_recent else None,
         is_healthy=is_server_healthy,
         is_unresponsive=is_unresponsive(snapshot),
-        is_dead=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
+        is_process_down=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
         is_unproven=is_unproven(snapshot, now, thresholds),
         health_age=health_state.age(now),
         health_answered_at=health_state.answered,

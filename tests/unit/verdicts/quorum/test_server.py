@@ -791,8 +791,8 @@ def test_oldest_evidence_is_the_oldest_healthy_answer() -> None:
     fleet["s2"] = after_poll(without(fleet["s2"], HEALTH), HEALTH, fleet["s1"][HEALTH].answer, 7.5)
     fleet["s3"] = dead(fleet["s3"])
 
-    assert quorum_state(fleet).oldest_evidence == 7.5
-    assert quorum_state({"s3": fleet["s3"]}, "s3").oldest_evidence is None
+    assert quorum_state(fleet).oldest_evidence_age == 7.5
+    assert quorum_state({"s3": fleet["s3"]}, "s3").oldest_evidence_age is None
 
 
 # Conflicting views.
