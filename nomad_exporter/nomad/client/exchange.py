@@ -183,7 +183,8 @@ class _Reader:
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if not self.is_complete:
-            self._headers[name.lower()] = value
+            # HTTP allows whitespace around a value, and the parser removes only the whitespace before the value.
+            self._headers[name.lower()] = value.rstrip(b" \t")
 
     def on_headers_complete(self) -> None:
         if self.is_complete:

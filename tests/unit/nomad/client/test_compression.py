@@ -55,6 +55,7 @@ def in_chunks_of_one_byte(body: bytes) -> bytes:
     [
         pytest.param(encoded(STREAM), id="length"),
         pytest.param(encoded(STREAM, b"GZip"), id="capitals"),
+        pytest.param(encoded(STREAM, b"gzip \t"), id="whitespace after the value"),
         pytest.param(OK + b"Content-Encoding: gzip\r\n\r\n" + STREAM, id="end of connection"),
         pytest.param(
             OK + b"Content-Encoding: gzip\r\nTransfer-Encoding: chunked\r\n\r\n" + in_chunks_of_one_byte(STREAM),
