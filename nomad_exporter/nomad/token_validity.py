@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import base64
 from datetime import datetime
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.agent import Secret
+from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply, Send
 from nomad_exporter.nomad.sizes import KIB
@@ -35,9 +36,13 @@ class _Claims(msgspec.Struct):
     exp: float
 
 
+_Time = Annotated[datetime, msgspec.Meta(tz=True)]
+"""A time with a time zone. Other times have no definite Unix time."""
+
+
 class _Token(msgspec.Struct, rename="pascal"):
-    create_time: datetime
-    expiration_time: datetime | None = None
+    create_time: _Time
+    expiration_time: _Time | None = None
 
 
 _CLAIMS = Decoder(_Claims)
@@ -55,7 +60,7 @@ def read_identity(token: Secret) -> Validity | None:
     padding = "=" * (-len(payload) % 4)  # A JSON Web Token omits the padding of base64.
     try:
         claims = _CLAIMS.decode(base64.urlsafe_b64decode(payload + padding))
-    except (ValueError, msgspec.MsgspecError):
+    except ERRORS:
         return None
     return Validity(claims.iat, claims.exp)
 
@@ -80,7 +85,7 @@ def _decode(reply: Reply) -> Validity | None:
     """Return the validity in a reply. The body also contains the token itself, so no other field is decoded."""
     try:
         token = _TOKEN.decode(reply.body)
-    except msgspec.MsgspecError:
+    except ERRORS:
         return None
     if token.expiration_time is None:
         return None

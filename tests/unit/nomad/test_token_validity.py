@@ -14,6 +14,7 @@ from nomad_exporter.nomad.token_validity import PATH, Validity, is_identity, rea
 from tests.support.answers import REFUSED, FakeWire
 
 UUID = Secret("4f4a2b50-0000-4000-8000-000000000000")
+DEEPLY_NESTED = b'{"other": ' + b"[" * 60_000
 
 
 def identity(payload: bytes) -> Secret:
@@ -34,6 +35,7 @@ def test_only_a_workload_identity_is_a_web_token() -> None:
         (b"no JSON", None),
         (b"\xff", None),
         (b"", None),
+        pytest.param(DEEPLY_NESTED, None, id="deeply nested"),
     ],
 )
 def test_workload_identity_claims_its_end(payload: bytes, validity: Validity | None) -> None:
@@ -55,9 +57,11 @@ CREATED = "2026-12-21T00:00:00.123456789Z"
         (Reply(200, json.dumps({"CreateTime": CREATED}).encode()), None),
         (Reply(200, b'{"CreateTime": 5, "ExpirationTime": 6}'), None),
         (Reply(200, b"<html>"), None),
+        (Reply(200, DEEPLY_NESTED), None),
+        (Reply(200, b'{"CreateTime": "0001-01-01T00:00:00", "ExpirationTime": "2026-12-22T00:00:00Z"}'), None),
         (Reply(404, b"ACL token not found"), None),
     ],
-    ids=["with an end", "without", "before Nomad 1.4", "other types", "page", "not known"],
+    ids=["with an end", "without", "before Nomad 1.4", "other types", "page", "nested", "no time zone", "not known"],
 )
 def test_servers_know_the_end_of_any_other_token(reply: Reply, seconds: float | None) -> None:
     validity = request_validity(FakeWire({PATH: reply}).get, 1.0)
