@@ -23,7 +23,7 @@ AgentKey = tuple[str, str]
 """What identifies an agent: the labels ``nomad_cluster`` and ``agent``."""
 
 UNKNOWN_REGION = "unknown"
-"""The region of an agent that has reported none, if neither the configuration nor the rest of its cluster tells."""
+"""Stands for an agent's region if the agent, the configuration and the rest of its cluster all fail to name it."""
 
 
 class RegionKey(NamedTuple):
@@ -34,7 +34,10 @@ class RegionKey(NamedTuple):
 
 
 RECOVERY_ANSWERS = 20
-"""How many answers in a row must have the same ID until an address no longer counts as shared by several agents."""
+"""How many answers in a row must have the same ID to prove that only one agent answers at an address.
+
+This proof is needed after several agents have answered there in turn, as they do behind a load balancer.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,7 +180,7 @@ class Proxy:
 
 @dataclass(frozen=True, slots=True)
 class Registration:
-    """What the servers report about an agent: a member of gossip, or a node. What they did not report is empty."""
+    """What the servers report about a server (from gossip) or a client (from its node). Unreported fields are empty."""
 
     role: Role
     id: str
@@ -218,16 +221,16 @@ class Agent:
     """Names and values that ``nomad_exporter_agent_info`` exports for joins."""
     _: KW_ONLY
     roles: frozenset[Role] = frozenset()
-    """The configured roles. They count until the agent answers."""
+    """The configured roles, which are used until the agent reports its own roles."""
     region: str = ""
-    """The configured region. It counts until the agent answers."""
+    """The configured region, which is used until the agent reports its own region."""
     proxy: Proxy | None = None
     is_discovered: bool = False
     """Whether discovery found the agent. Otherwise the configuration lists it."""
     id: str = ""
     """The Raft ID or the node ID of a discovered agent. An answer with another ID is from another agent."""
     registration: Registration | None = field(default=None, compare=False)
-    """What the servers report about a discovered agent, or about the server that a listed agent is meant to be.
+    """What the servers report about the agent. A listed agent has this only if discovery matched it to a server.
 
     This field is not compared, so that an agent keeps its connections and its polls when its status changes.
     """

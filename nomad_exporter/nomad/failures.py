@@ -54,7 +54,7 @@ FOREIGN = frozenset(
 A reason that is not in ``UNRESPONSIVE``, ``RESPONSIVE`` or ``FOREIGN`` proves nothing about the agent.
 """
 
-OWN = frozenset(
+EXPORTER_SIDE = frozenset(
     {
         FailureReason.DNS,
         FailureReason.PROXY,
@@ -66,7 +66,7 @@ OWN = frozenset(
 )
 """Reasons on the side of the exporter: its settings, credentials and resources, name resolution and its proxy."""
 
-CONNECTION_FAILED = (502, 503)
+NO_CONNECTION_STATUSES = (502, 503)
 """Statuses with which a gateway reports that it has no connection to the agent. In contrast, 504 is a timeout."""
 
 
@@ -81,7 +81,7 @@ class Failure:
     has_partial_response: bool = False
     """Whether an earlier request of the same poll was answered."""
     status: int = 0
-    """The HTTP status that caused the failure, or 0 if the cause is not a status."""
+    """The unexpected HTTP status, or 0. Only failures with the reason ``status`` or ``gateway`` can have one."""
     file: str = ""
     """The credential file that caused the failure. Only the log and ``check`` may show this path."""
     is_client_certificate: bool = False
@@ -93,12 +93,12 @@ class Failure:
     remedy: str = ""
     """A remedy for this very failure, which replaces the reason's general remedy."""
     is_leaderless: bool = False
-    """Whether the server had no leader. Such a poll is counted, and its result is ignored."""
+    """Whether the server had no leader. The poll counts as failed, but does not replace the previous reading."""
 
     @property
     def is_own(self) -> bool:
         """Whether the cause is on the side of the exporter, so that the failure is no evidence against the agent."""
-        return self.reason in OWN or self.is_client_certificate
+        return self.reason in EXPORTER_SIDE or self.is_client_certificate
 
     @property
     def counts_against_life(self) -> bool:
@@ -116,7 +116,7 @@ class Failure:
     @property
     def may_mean_restart(self) -> bool:
         """Whether nothing listens at the agent's address: the connection was refused, or a gateway reports so."""
-        has_no_connection = self.reason is FailureReason.GATEWAY and self.status in CONNECTION_FAILED
+        has_no_connection = self.reason is FailureReason.GATEWAY and self.status in NO_CONNECTION_STATUSES
         return self.reason is FailureReason.REFUSED or has_no_connection
 
     @property
@@ -135,7 +135,7 @@ class Failure:
         return not (self.proves_life or self.counts_against_life or self.is_foreign)
 
     def at(self, address: object) -> Failure:
-        """Return the failure with the address that was asked in its detail."""
+        """Return a copy of the failure whose detail begins with ``address``."""
         return replace(self, detail=f"{address}: {self.detail}")
 
     def __str__(self) -> str:

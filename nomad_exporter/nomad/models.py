@@ -48,8 +48,11 @@ class Member:
     build: str = ""
     raft_version: str = ""
     protocol: int | None = None
+    """The version of the memberlist protocol that the server speaks (``ProtocolCur``)."""
     delegate: int | None = None
+    """The version of the Serf protocol that the server speaks (``DelegateCur``)."""
     expect: str = ""
+    """The server's ``bootstrap_expect``, as the text of its gossip tag."""
     nonvoter: bool = False
     """Whether the server is configured to have no vote, or a vote only when its redundancy zone needs one."""
 
@@ -80,7 +83,7 @@ class AgentSelf:
     texts: Mapping[str, str] = field(default_factory=dict)
     """The known stats that are texts, by path. The Raft configuration is in ``configuration`` instead."""
     null_paths: frozenset[str] = frozenset()
-    """The paths of known stats with a null value."""
+    """The paths of known stats whose text stands for "no value", such as ``never``. See ``Stat.null_values``."""
     configuration: tuple[RaftServer, ...] | None = None
     """The servers in the Raft configuration, or None if the agent sent no valid configuration."""
     unknown: Mapping[str, str] = field(default_factory=dict)
@@ -127,7 +130,7 @@ class Members:
     omitted: Mapping[str, int] = field(default_factory=dict)
     """How many values of each kind were left out because of a limit."""
     is_partial: bool = False
-    """Whether a listed member was left out because it is invalid or beyond the limit."""
+    """Whether a member in the response was left out because it is invalid or beyond the limit."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,8 +1,8 @@
 """Requests the node name of an agent.
 
 An agent without ``name`` in its configuration reports an empty node name. A client then registers under its host name,
-which only ``/v1/node/ID`` reveals. An agent behind a Unix socket has no host in its address, so it is named after its
-node.
+which only ``/v1/node/ID`` reveals. The exporter also needs the node name for an agent behind a Unix socket, whose
+address has no host to name the agent after.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from nomad_exporter.nomad.reply import Reply, Send
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources import SELF
 
-SECONDS = 2.0
+TIMEOUT_SECONDS = 2.0
 """Timeout of ``node_name``, for all its requests together."""
 
 _NODE_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -66,17 +66,17 @@ def decode_name(reply: Reply) -> str:
 def node_name(agent: Agent) -> str:
     """Return the node name of ``agent``, or its node ID if the name cannot be found.
 
-    Every exporter that runs on the node gets the same result. If the agent does not answer within ``SECONDS``, return
-    an empty text.
+    Every exporter that runs on the node gets the same result. If the agent does not answer within ``TIMEOUT_SECONDS``,
+    return an empty text.
     """
     # Drop warnings about the token file. The log does not exist yet, and the first poll repeats them.
     transport = Transport(agent, SharedCredentials(warn=lambda _: None), Network())
     with closing(transport):
         began = clock.now()
-        answer = SELF.poll(transport.get, clock.now, SECONDS)
+        answer = SELF.poll(transport.get, clock.now, TIMEOUT_SECONDS)
         if isinstance(answer, Failure):
             return ""
-        remaining = SECONDS - clock.now().since(began)
+        remaining = TIMEOUT_SECONDS - clock.now().since(began)
         return _reported_name(answer) or request_name(answer.node_id, transport.get, remaining) or answer.node_id
 
 

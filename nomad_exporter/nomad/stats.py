@@ -221,20 +221,20 @@ def infer_kind(text: str) -> Kind | None:
     return None
 
 
-def learn(known: Mapping[str, Kind], unknown: Mapping[str, str]) -> Mapping[str, Kind]:
-    """Return ``known`` extended by the kinds of the ``unknown`` stats (path to text).
+def learn(kinds: Mapping[str, Kind], unknown: Mapping[str, str]) -> Mapping[str, Kind]:
+    """Return the ``kinds`` learned so far, extended by the kinds of the ``unknown`` stats (path to text).
 
-    A kind that is known never changes. Nothing is learned once ``KINDS_LIMIT`` kinds are known.
+    A learned kind never changes. Nothing more is learned once there are ``KINDS_LIMIT`` kinds.
     """
-    if len(known) >= KINDS_LIMIT:  # An agent that sends new keys at every poll must not fill the memory.
-        return known
-    learned = {}
+    if len(kinds) >= KINDS_LIMIT:  # An agent that sends new keys at every poll must not fill the memory.
+        return kinds
+    new_kinds = {}
     for path, text in unknown.items():
-        if path in known:
+        if path in kinds:
             continue
         kind = infer_kind(text)
         if kind:
-            learned[path] = kind
-    if not learned:
-        return known
-    return {**known, **learned}
+            new_kinds[path] = kind
+    if not new_kinds:
+        return kinds
+    return {**kinds, **new_kinds}

@@ -8,8 +8,9 @@ from nomad_exporter.nomad.reply import Reply
 GATEWAY_STATUSES = (502, 503, 504)
 """Statuses with which a gateway reports that the agent behind it does not respond."""
 
-# Nomad never returns a gateway's status from an endpoint that is polled, but a gateway may change the status of Nomad's
-# response. A gateway's own error page may contain these texts, but does not begin with them.
+# The status alone does not show who wrote an error, because a gateway may pass on Nomad's body with status 502 to 504.
+# Nomad itself never returns these statuses from a polled endpoint. A gateway's own error page may quote one of the
+# texts below, so a body counts as Nomad's only if it begins with the text.
 NOMAD_ERRORS = (
     b'{"client":',
     b'{"server":',

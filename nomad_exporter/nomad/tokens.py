@@ -1,4 +1,4 @@
-"""The cache of token validities, so that each token of a cluster is looked up only once."""
+"""Caches when each ACL token expires, so that each token of a cluster is looked up only once."""
 
 from __future__ import annotations
 

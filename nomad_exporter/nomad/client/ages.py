@@ -1,4 +1,4 @@
-"""The age at which a connection is replaced, so that the agent's address and certificate are read again.
+"""The age at which a connection is replaced, so that changes of the agent's DNS record and certificate are noticed.
 
 The age is about a minute. In a large fleet it is longer, because the handshakes would otherwise cost too much CPU time.
 """
@@ -10,7 +10,7 @@ from weakref import WeakSet
 from nomad_exporter.base.clock import phase
 
 MIN_AGE = 60.0
-"""The mean age in seconds, unless there are too many connections."""
+"""The lowest mean age in seconds. The mean is higher if new connections would take more than ``MAX_SHARE``."""
 
 MAX_SHARE = 0.04
 """The share of a core that new connections may take. That is a tenth of what the polls of 5,000 agents take."""

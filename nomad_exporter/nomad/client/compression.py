@@ -25,11 +25,13 @@ class GzipDecoder:
         """Return the content of the next piece of the stream. Raises TooManyBytes and InvalidResponse."""
         room = self._limit - self._decompressed_size
         try:
+            # One byte more than fits shows that the limit is exceeded. It also avoids 0, which means "no maximum".
             content = self._stream.decompress(piece, max_length=room + 1)
         except zlib.error:
             raise InvalidResponse("response is not valid gzip") from None
         if len(content) > room:
             raise TooManyBytes(self._limit)
+        # The gzip format allows several streams in a row, but Nomad sends only one.
         if self._stream.unused_data:
             raise InvalidResponse("response has bytes after the end of its gzip stream")
         self._decompressed_size += len(content)

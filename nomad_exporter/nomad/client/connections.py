@@ -22,7 +22,10 @@ from nomad_exporter.nomad.client.sockets import connect, remaining
 from nomad_exporter.nomad.client.tls import Certificates, Trust, not_after, unverified_context
 
 LOOKUP_SECONDS = 0.5
-"""How long a name lookup may delay a poll that could go on with its expired connection instead."""
+"""The timeout of the name lookup before an expired connection is replaced.
+
+If the lookup fails or takes longer, the poll uses the expired connection again.
+"""
 
 
 class _Connection(NamedTuple):
@@ -63,7 +66,7 @@ class Connections(HTTPAdapter):
 
         If the agent drops an idle connection just as it is reused, the request is sent again on a new connection.
         """
-        limits: Limits = timeout
+        limits: Limits = timeout  # The adapter interface of requests has no other parameter that can carry the limits.
         message = format_request(str(request.method), self._request_target(str(request.url)), request.headers)
         idle = self._take_idle()
         if idle:
@@ -94,6 +97,7 @@ class Connections(HTTPAdapter):
         self._is_aborted = True
         for sock in list(self.open_sockets):
             with suppress(OSError):  # The socket is closed already.
+                # Bypass SSLSocket.shutdown, which drops the TLS state while another thread may still use it.
                 socket.socket.shutdown(sock, socket.SHUT_RDWR)
 
     def read_unverified_certificate(self, deadline: float) -> bool:

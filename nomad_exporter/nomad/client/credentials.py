@@ -32,7 +32,7 @@ RETRY_SECONDS = 1.0
 """The longest time after an error until the files are read again."""
 
 PATIENCE_SECONDS = 0.2
-"""How long a poll waits for files if the last good value can be used."""
+"""How long a poll waits while files are read again. After that time, the poll uses the last good value."""
 
 MAX_READS = 256
 """The maximum number of credentials that are read at the same time, each in a thread."""

@@ -43,7 +43,7 @@ class Dropped(ConnectionError):
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What one exchange may cost."""
+    """The deadline of one exchange, and which response bodies it accepts."""
 
     deadline: float
     """When the response must be complete, in monotonic seconds."""
@@ -99,7 +99,8 @@ def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Wai
         with waiting():
             data = sock.recv(_PIECE_BYTES)
             arrived_at = time.monotonic()
-        # To leave ``waiting``, this thread may queue behind other polls. That delay must not count against the agent.
+        # At the end of ``waiting``, this thread waits until no other poll is computing. The agent did not cause that
+        # delay, so the deadline is extended by it.
         deadline += time.monotonic() - arrived_at
         reader.feed(data)
 
@@ -142,6 +143,7 @@ class _Reader:
                 raise InvalidResponse("response is not valid HTTP") from None
         # The parser wraps the exceptions of its callbacks, so everything that can fail happens here instead.
         self._check_limits()
+        self._check_encoding()
         self._decode_new_chunks()
 
     def finish(self) -> RawResponse:
@@ -161,13 +163,16 @@ class _Reader:
             raise InvalidResponse("response has too many bytes beside its body")
         if len(self._headers) > MAX_HEADERS:
             raise InvalidResponse("response has too many headers")
-        if self._encoding() != b"identity" and not self._has_accepted_gzip():
+
+    def _check_encoding(self) -> None:
+        if self._encoding() != b"identity" and not self._is_requested_gzip():
             raise InvalidResponse("response has an unsupported Content-Encoding")
 
     def _encoding(self) -> bytes:
         return self._headers.get(b"content-encoding", b"identity").lower()
 
-    def _has_accepted_gzip(self) -> bool:
+    def _is_requested_gzip(self) -> bool:
+        """Return whether the body is compressed with gzip, and the request allowed that."""
         return self._limits.accepts_gzip and self._encoding() == b"gzip"
 
     def _decode_new_chunks(self) -> None:
@@ -178,7 +183,7 @@ class _Reader:
         self._content += piece
 
     def on_message_begin(self) -> None:
-        # The parser also calls this after a response 100 (Continue), and for bytes that follow the response.
+        # The parser also calls this for bytes that follow a complete response. Such a connection must not be reused.
         self._is_reusable = False
 
     def on_header(self, name: bytes, value: bytes) -> None:
@@ -190,7 +195,7 @@ class _Reader:
         if self.is_complete:
             return
         self._ends_with_connection = _LENGTH_HEADERS.isdisjoint(self._headers)
-        if self._has_accepted_gzip():
+        if self._is_requested_gzip():
             self._gzip = GzipDecoder(self._limits.body_limit)
         if not self._has_body:
             self.on_message_complete()

@@ -11,7 +11,11 @@ from nomad_exporter.nomad.client.ages import Ages
 from nomad_exporter.nomad.client.resolver import Resolver
 
 Waiting = Callable[[], AbstractContextManager[None]]
-"""Returns a context manager for a block in which a thread only waits, so that another poll can compute meanwhile."""
+"""Returns a context manager to put around a blocking call, such as ``recv``.
+
+Only one polling thread computes at a time. Inside the block, the thread gives up its turn so that another poll can run.
+At the end of the block, the thread waits for its next turn.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,6 +24,7 @@ class Network:
 
     resolver: Resolver = field(default_factory=Resolver)
     ages: Ages = field(default_factory=Ages)
+    """Chooses after how many seconds a connection is replaced."""
     max_descriptor: float = math.inf
-    """The greatest file descriptor that a connection may have. Greater ones are reserved for other work."""
+    """The greatest file descriptor that a connection to an agent may have. The rest is reserved for other work."""
     waiting: Waiting = nullcontext

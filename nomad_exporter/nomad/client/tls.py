@@ -84,8 +84,9 @@ def _files_below(directory: Path) -> list[Path]:
     try:
         files = sorted(path for path in directory.rglob("*") if path.is_file())  # Recursively, as Nomad does.
         if not files and directory.is_dir():
+            # Since Python 3.14, is_file returns False if permission is denied. Let lstat raise the real error.
             for path in directory.iterdir():
-                path.lstat()  # Since Python 3.14, is_file hides a lack of permission.
+                path.lstat()
     except OSError as error:
         raise CredentialError(directory, f"{error.strerror}", "ca_path") from None
     if not files:
@@ -95,7 +96,7 @@ def _files_below(directory: Path) -> list[Path]:
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """The context for the TLS settings of an agent, and the expiry time of the exporter's certificate in it."""
+    """The loaded TLS files of an agent: the SSL context, and when the exporter's client certificate expires."""
 
     context: ssl.SSLContext
     own_not_after: float | None

@@ -49,8 +49,8 @@ class _PreparedHeaders(NamedTuple):
 class Transport:
     """The HTTP transport to ``agent``. Safe for threads, because the polls of several sources can overlap.
 
-    ``files`` reads the agent's credential files. Without ``can_keep``, each connection is closed after its request,
-    which saves open files.
+    ``files`` reads the agent's credential files. ``can_keep`` allows keep-alive. Without it, each connection is closed
+    after its request, which saves file descriptors.
     """
 
     def __init__(self, agent: Agent, files: SharedCredentials, network: Network, *, can_keep: bool = True) -> None:
@@ -142,7 +142,7 @@ class Transport:
             response.content,
             response.headers,
             has_sent_token=bool(token),
-            # A mock of the library responses returns a requests.Response, which lacks this field.
+            # Tests that mock the adapter with the package "responses" get a requests.Response, which lacks this field.
             compressed_size=getattr(response, "compressed_size", None),
         )
 
@@ -200,6 +200,7 @@ class Transport:
     def _read_unverified_certificate(self, deadline: float) -> None:
         """Find out when the agent's certificate expires. If the time runs out, try again at the next failure."""
         if self._connections and not self._connections.read_unverified_certificate(deadline):
+            # Forget the failure, so that the next failure counts as new and the certificate is read again.
             self._replace_last_failure(None)
 
 
@@ -221,7 +222,7 @@ def _base_url(address: Address) -> str:
 def _auth_headers(agent: Agent, token: str | None) -> Mapping[str, str]:
     """Return the headers with the token and the passwords."""
     headers = {}
-    # With TLS, the proxy gets its password with CONNECT, and the request is for the agent alone.
+    # With TLS, the proxy's password is sent with CONNECT instead. In this request, it would reach the agent.
     if agent.address.scheme == "http":
         headers.update(proxy_headers(agent.proxy))
     if token:

@@ -1,4 +1,7 @@
-"""The sources of an agent, one file each. A source is one value, registered in ``SOURCES``."""
+"""The endpoints of Nomad that are polled. Each endpoint has a module that describes it as a ``Source``.
+
+``SOURCES`` lists the sources that are polled on a schedule for each agent. Only discovery uses the source ``node``.
+"""
 
 from __future__ import annotations
 

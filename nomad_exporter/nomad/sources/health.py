@@ -66,8 +66,9 @@ def encode(checks: Mapping[Role, Check] | Mapping[str, Check]) -> bytes:
 
 def _request(get: Get[Health], clock: Clock, seconds: float, _previous: Health | None) -> Health | Failure:
     """Request the health with ``?stale``. If the agent knows a leader, ask again without it, under one deadline."""
-    # Nomad holds a plain request for five seconds if there is no leader, but responds to ?stale at once. So an
-    # unhealthy ?stale is the result. A healthy ?stale only shows that the agent knows a leader, which may be dead.
+    # Without a leader, Nomad holds a plain request for five seconds, but responds to ?stale at once. So if the answer
+    # to ?stale is unhealthy, no second request is sent. A healthy answer only shows that the agent knows a leader.
+    # That leader may be dead, which the plain request finds out.
     began = clock()
     stale = get(STALE_PATH, seconds)
     if isinstance(stale, Failure) or not stale.leader_reachable:

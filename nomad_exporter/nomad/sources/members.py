@@ -1,4 +1,4 @@
-"""The source ``members``: the servers in gossip. The source ``self`` has a server's own member, too."""
+"""The source ``members``: the servers in gossip. The source ``self`` also uses ``decode_member``."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LISTED_LIMIT = 2000
 """Maximum number of members that an answer lists. A longer answer is rejected."""
 
 REGIONS_LIMIT = 100
-"""Maximum number of regions whose members are counted. A region has three servers or more."""
+"""Maximum number of regions in the metric ``nomad_agent_members``. A region has three servers or more."""
 
 
 class _Body(msgspec.Struct, rename="pascal"):

@@ -68,7 +68,10 @@ class Source(Generic[A]):
     optional: bool = False
     """Whether a setting must enable the source."""
     requests: Callable[[Get[A], Clock, float, A | None], A | Failure] | None = None
-    """Sends the requests of one poll, given a timeout and the previous answer. None means one ``GET path``."""
+    """The function that sends the requests of one poll, or None if a poll is a single ``GET path``.
+
+    Its arguments are a ``Get``, the clock, the timeout in seconds for all requests, and the previous answer.
+    """
 
     def __str__(self) -> str:
         return self.name
@@ -104,6 +107,7 @@ class Source(Generic[A]):
             return Failure(FailureReason.STATUS, "the server knows no leader", is_leaderless=True)
         except ERRORS as error:
             if reply.status != 200:
+                # An accepted status such as 500 can also come with an error message instead of the JSON.
                 return classify_status(reply)
             return Failure(FailureReason.DECODE, _describe_decode_error(error))
 

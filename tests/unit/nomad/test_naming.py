@@ -54,7 +54,7 @@ def never_respond(connection: socket.socket, over: threading.Event) -> None:
 
 
 def test_unresponsive_agent_returns_empty_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(naming, "SECONDS", 0.05)
+    monkeypatch.setattr(naming, "TIMEOUT_SECONDS", 0.05)
     with scripted(never_respond) as address:
         assert node_name(Agent("unknown", address)) == ""
 
@@ -109,7 +109,7 @@ def test_node_without_name_leads_to_the_node_id(node: bytes) -> None:
 
 
 def test_unresponsive_node_leads_to_the_node_id(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(naming, "SECONDS", 0.2)
+    monkeypatch.setattr(naming, "TIMEOUT_SECONDS", 0.2)
     with scripted(respond(CLIENT, None, [])) as address:
         assert node_name(Agent("unknown", address)) == NODE_ID
 
