@@ -28,11 +28,11 @@ HEALTH_MESSAGES = {
 
 NOT_STORING = (
     "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. Stop no "
-    "other server before."
+    "other server until this one is ready."
 )
 """The remedy if a server stores no new entries."""
 
-NOT_APPLYING = "Save the server's log, then restart the server. Stop no other server before."
+NOT_APPLYING = "Save the server's log, then restart the server. Stop no other server until this one is ready."
 """The remedy if the state machine of a server hangs."""
 
 SHORT_ID = 8

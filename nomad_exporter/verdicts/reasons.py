@@ -90,7 +90,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         _ALL,
         "The exporter does not know the agents that the question is about: no address for discovery has answered since "
         "the exporter started, or the agents are refused. Nomad itself may work.",
-        "Wait a few seconds. If the reason persists, mend the failure or the refusal that the status page names. Stop "
+        "Wait a few seconds. If the reason persists, fix the failure or the refusal that the status page names. Stop "
         "no server meanwhile.",
         is_conclusive=False,
     ),
@@ -113,7 +113,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "A poll that the verdict needs failed, although the agent may be healthy: for example, a certificate or the "
         "token was rejected, a host name was not resolved, or the response was not Nomad's. The agent is not live only "
         "if a gateway responded in its place to --verdict.failure-threshold polls in a row.",
-        "Mend the failure of the poll that the message names; the exporter's log has its remedy. Restarting the agent "
+        "Fix the failure of the poll that the message names. The exporter's log has its remedy. Restarting the agent "
         "does not help, unless the failure is gateway and the agent is down.",
         is_conclusive=False,
     ),
@@ -171,7 +171,7 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "a full disk, its state machine hangs, or it has more than --verdict.max-apply-lag committed entries left to "
         "apply. It does not count as a voter that can replace another one.",
         "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log and its "
-        "load. Stop no other server before.",
+        "load. Stop no other server until this one is ready.",
     ),
     VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,
