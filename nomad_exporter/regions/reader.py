@@ -82,9 +82,9 @@ class RegionReader:
         with self.beside_polls():
             for server in servers[:MAX_ATTEMPTS]:
                 reading = self._ask(server, region, subject, lateness)
-                if reading is None or not _could_another_server_answer(reading):
+                if reading and not _could_another_server_answer(reading):
                     return PollOutcome.COMPLETED
-                if has_hung(reading, subject.timeout):
+                if reading and has_hung(reading, subject.timeout):
                     hanging_servers += 1
                 time_left = subject.interval - lateness - self.clock().since(began)
                 if time_left < subject.timeout:
@@ -97,7 +97,10 @@ class RegionReader:
     def _ask(
         self, server: Snapshot, region: RegionKey, subject: Subject[Any, Any], lateness: float
     ) -> Reading[Any] | None:
-        """Ask one server, and record the outcome in both stores. Return None if a reload has made the read obsolete."""
+        """Ask one server, and record the outcome in both stores.
+
+        Return None if the server has stopped being a server of ``region`` since it was chosen.
+        """
         wire = self.find_wire(server.agent)
         if wire is None:
             return None
@@ -109,16 +112,22 @@ class RegionReader:
         if isinstance(answer, Failure):
             self._record_poll(server.agent, reading)
             return reading
+        if not self._is_still_server_of(region, server.agent):
+            return None
         asked = describe_server(server, has_closed_connection=reading.was_closed)
         entry = self.regions.record(region, source, answer, reading.ended, asked)
         if entry is None:
-            return None
+            return reading  # A reload has disabled the subject.
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
         self._record_poll(server.agent, replace(reading, outcome=receipt))
         # The other servers are no longer asked, so their old failures would never end.
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)
         return reading
+
+    def _is_still_server_of(self, region: RegionKey, agent: Agent) -> bool:
+        """Return whether ``agent`` is monitored as a server of ``region``, and no other agent has taken its address."""
+        return any(server.agent == agent and not server.other_agent for server in self.agents.servers_of(region))
 
     def _previous_answer(self, server: Snapshot, region: RegionKey, source: Source[Any]) -> Any:
         """Return the newest answer if it came from the cluster of ``server``, so that their indexes are comparable."""

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from nomad_exporter.agents.poller import Poller
+from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render import Rendered, render_agent
-from nomad_exporter.nomad.agent import Address, Agent, RegionKey
+from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import Reply, enabled_sources
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
 from nomad_exporter.regions.nodes.model import Node, Nodes
@@ -48,6 +51,7 @@ class CountingWire(ModelTransport):
     def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
         if path.startswith(NODES.path):
             self._monitor.requests[self._name] += 1
+            self._monitor.during_request()
             fault = self._monitor.faults.get(self._name)
             if fault is TIMED_OUT:
                 pass_time(self._monitor.cluster, seconds)
@@ -59,13 +63,15 @@ class CountingWire(ModelTransport):
 class Monitor:
     """Polls a simulated cluster of three servers and three clients, and reads its nodes.
 
-    ``faults`` has the outcome of every request for nodes, by the name of the server.
+    ``faults`` has the outcome of every request for nodes, by the name of the server. ``during_request`` is called
+    in each of these requests, and stands for what another thread does meanwhile.
     """
 
     def __init__(self) -> None:
         self.cluster = calm_cluster(clients=3)
         self.requests: Counter[str] = Counter()
         self.faults: dict[str, Reply | Failure] = {}
+        self.during_request: Callable[[], object] = lambda: None
         self._agents = [Agent(name, Address("http", "127.0.0.1", 4646)) for name in self.cluster.world.agents]
         self._store: Store[Rendered] = Store(self._agents, render_agent)
         wires = {agent: CountingWire(self, agent.name) for agent in self._agents}
@@ -90,6 +96,9 @@ class Monitor:
             for agent in self._agents:
                 poll_wanted(self._poller, agent)
             read_regions(self.reader)
+
+    def snapshot(self, name: str) -> Snapshot:
+        return self._store.get(name).snapshot
 
     def change_subject(self, **changed: Any) -> None:
         self.reader.regions.configure([replace(subject, **changed) for subject in self.reader.regions.subjects])
@@ -252,6 +261,31 @@ def test_equal_index_of_another_cluster_does_not_keep_its_nodes(monitor: Monitor
     monitor.poll_for(INTERVAL)
 
     assert [node.name for node in monitor.reader.regions.get(REGION, NODES).answer.current] == ["c1", "c2", "c3"]
+
+
+def test_list_that_arrives_after_a_reload_has_removed_its_region_is_discarded(monitor: Monitor) -> None:
+    def reload() -> None:
+        monitor.reader.agents.replace(())
+        monitor.reader.regions.keep(())
+
+    monitor.during_request = reload
+    read_regions(monitor.reader)
+
+    assert monitor.reader.regions.get(REGION, NODES) is None
+
+
+def test_list_from_an_address_at_which_another_agent_now_answers_is_discarded(monitor: Monitor) -> None:
+    listed = monitor.snapshot("s1.global").agent
+    discovered = replace(listed, is_discovered=True, registration=Registration(Role.SERVER, "", "s1.global"))
+    agents = monitor.reader.agents
+    agents.replace([discovered, monitor.snapshot("s2.global").agent])
+    reader = replace(monitor.reader, find_wire=lambda agent: CountingWire(monitor, agent.name))
+    other_agent = monitor.snapshot("s2.global")[SELF].answer
+    monitor.during_request = lambda: agents.record(discovered, Reading(SELF, other_agent, monitor.now(), 0.0))
+    read_regions(reader)
+
+    assert monitor.requests.keys() == {"s1.global", "s2.global"}
+    assert reader.regions.get(REGION, NODES).server.agent == ("default", "s2.global")
 
 
 def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(monitor: Monitor) -> None:
