@@ -78,21 +78,24 @@ class RegionReader:
         """
         began = self.clock()
         servers = servers_to_ask(self.agents.servers_of(region), subject.source)
-        hanging_servers = 0
         with self.beside_polls():
             for server in servers[:MAX_ATTEMPTS]:
                 reading = self._ask(server, region, subject, lateness)
                 if reading and not _could_another_server_answer(reading):
                     return PollOutcome.COMPLETED
-                if reading and has_hung(reading, subject.timeout):
-                    hanging_servers += 1
                 time_left = subject.interval - lateness - self.clock().since(began)
                 if time_left < subject.timeout:
                     break
         # A backoff would also delay the attempt with a server that may still answer.
-        if servers and hanging_servers == len(servers):
+        if self._have_all_servers_hung(region, subject):
             return PollOutcome.HUNG
         return PollOutcome.COMPLETED
+
+    def _have_all_servers_hung(self, region: RegionKey, subject: Subject[Any, Any]) -> bool:
+        """Return whether each server that can be asked has hung in its newest attempt, in this or an earlier read."""
+        servers = servers_to_ask(self.agents.servers_of(region), subject.source)
+        readings = [server[subject.source].last for server in servers]
+        return bool(readings) and all(reading and has_hung(reading, subject.timeout) for reading in readings)
 
     def _ask(
         self, server: Snapshot, region: RegionKey, subject: Subject[Any, Any], lateness: float

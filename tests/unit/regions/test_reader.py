@@ -61,14 +61,14 @@ class CountingWire(ModelTransport):
 
 
 class Monitor:
-    """Polls a simulated cluster of three servers and three clients, and reads its nodes.
+    """Polls a simulated cluster with three clients, and reads its nodes.
 
     ``faults`` has the outcome of every request for nodes, by the name of the server. ``during_request`` is called
     in each of these requests, and stands for what another thread does meanwhile.
     """
 
-    def __init__(self) -> None:
-        self.cluster = calm_cluster(clients=3)
+    def __init__(self, servers: int = 3) -> None:
+        self.cluster = calm_cluster(servers, clients=3)
         self.requests: Counter[str] = Counter()
         self.faults: dict[str, Reply | Failure] = {}
         self.during_request: Callable[[], object] = lambda: None
@@ -242,6 +242,15 @@ def test_without_time_for_a_second_attempt_the_next_read_asks_the_next_server(mo
 def test_read_backs_off_if_all_servers_hang(monitor: Monitor) -> None:
     monitor.faults = dict.fromkeys(SERVERS, TIMED_OUT)
 
+    assert read_regions(monitor.reader) == [PollOutcome.HUNG]
+
+
+def test_read_backs_off_if_more_servers_hang_than_one_read_asks() -> None:
+    monitor = Monitor(servers=5)
+    monitor.poll_for(30)
+    monitor.faults = {f"s{number}.global": TIMED_OUT for number in range(1, 6)}
+
+    assert read_regions(monitor.reader) == [PollOutcome.COMPLETED]
     assert read_regions(monitor.reader) == [PollOutcome.HUNG]
 
 
