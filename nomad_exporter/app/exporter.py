@@ -90,7 +90,9 @@ class Exporter:
         self._loaded_config = config
         self._fleet_config = config  # The loaded configuration, with the discovered agents added.
         self._apply_lock = threading.Lock()  # Lets one reload or one result of discovery be applied at a time.
-        self._polls_lock = threading.Lock()  # Keeps a replacement of all polls from undoing the poll of a new region.
+        # Without this lock, ``_apply`` could list all polls just before ``_update_region`` adds the poll of a new
+        # region, and then replace the schedule's polls with that outdated list.
+        self._polls_lock = threading.Lock()
 
         self.self_metrics = SelfMetrics(dropped_lines, has_process=not config.server.disable_exporter_metrics)
         self.record_reload("configuration", is_successful=True)
@@ -109,7 +111,7 @@ class Exporter:
             find_wire=self._fleet.find_transport,
             clock=self._clock,
             on_changes=self._change_log.log_changes,
-            beside_polls=self._workers.waiting,
+            without_blocking_polls=self._workers.waiting,
         )
         self._discoverer = Discoverer(
             self._agents,
@@ -153,19 +155,26 @@ class Exporter:
         return have_polls_ended
 
     def add_chore(self, name: str, seconds: float, work: Callable[[], None], through: CallSoon = operator.call) -> None:
-        """Run ``work`` every ``seconds`` in a thread of its own. ``through`` calls the function that starts a run."""
+        """Run ``work`` every ``seconds`` in a thread of its own.
+
+        ``through`` receives the function that starts a run, and must call that function. Pass the event loop's
+        ``call_soon`` for work that must run only while the event loop responds.
+        """
         chore = self._runtime.chore(name, work)
         self._schedule.add_chore(name, seconds, lambda: through(chore.request))
 
     def report_to_systemd(self) -> None:
-        """Tell systemd that the exporter is ready, unless systemd knows that, and that the exporter still polls."""
+        """Reset systemd's watchdog if the exporter still polls. Also report readiness if that is still outstanding."""
         if not self._has_reported_ready:
             self._report_ready()
         if self.site.is_polling(self._clock()):
             self._notify(ALIVE)
 
     def _report_ready(self) -> None:
-        """Tell systemd that the start or a reload has ended. Try again soon if that is not yet true or possible."""
+        """Tell systemd that the start or a reload has ended.
+
+        Try again soon if the first polls have not ended, or if the message cannot be sent.
+        """
         self._has_reported_ready = not self._agents.pending and self._notify(READY)
         if not self._has_reported_ready:
             self._schedule.hasten_chore(SYSTEMD_CHORE, READY_SECONDS)
@@ -214,7 +223,8 @@ class Exporter:
                 self._agents.record_activity(self._clock())
                 self._replace_agents(config)
             elif self._discoveries:
-                self._agents.replace(config.agents)  # The servers may report something new about the same agents.
+                # Equal agents can still have new registrations, because ``Agent.registration`` is not compared.
+                self._agents.replace(config.agents)
             self._replace_subjects(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 RESERVED_FILES = 200
 """How many open files polls leave to the web server, the log and the configuration."""
 
-OTHER_FILES = 50
+NON_WEB_FILES = 50
 """How many of the reserved files are kept for everything but the connections to the web server."""
 
 MIN_CONNECTIONS = 10
@@ -42,7 +42,7 @@ def share_files(limit: int) -> FileShares:
     from nomad_exporter.server.connection_limit import MAX_CONNECTIONS
 
     polls = files_for_polls(limit)
-    spare_files = limit - polls - OTHER_FILES
+    spare_files = limit - polls - NON_WEB_FILES
     connections = min(max(spare_files, MIN_CONNECTIONS), MAX_CONNECTIONS)
     return FileShares(limit, polls, connections)
 

@@ -38,7 +38,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
     log = logs.set_up(config.log_level, config.log_format)
     web = CurrentWebConfig(
         config.server.web_config_file,
-        on_reload=lambda is_in_use: exporter.record_reload("web configuration", is_in_use),
+        on_reload=lambda is_successful: exporter.record_reload("web configuration", is_successful),
     )
     files = share_files(raise_file_limit())
     exporter = Exporter(

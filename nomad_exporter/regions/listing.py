@@ -23,7 +23,7 @@ class AskedServer:
     """The Raft IDs of the server and of all its peers."""
 
     def is_in_same_cluster(self, other: AskedServer) -> bool:
-        """Return whether both servers have one Raft log. A cluster that was rebuilt under its old name has another."""
+        """Return whether both servers share a Raft log. A cluster that was rebuilt under its old name has a new log."""
         return not self.cluster_ids.isdisjoint(other.cluster_ids)
 
 
@@ -43,7 +43,11 @@ class Listing(Generic[A]):
 
 
 def describe_server(server: Snapshot, *, has_closed_connection: bool = False) -> AskedServer:
-    """Return who a server is. If it has closed a connection since its snapshot was made, it may have restarted."""
+    """Return the Raft IDs of a server and of its cluster.
+
+    Set ``has_closed_connection`` if the server has closed a connection since its snapshot was made. The server may then
+    have restarted, so its own ID is left empty.
+    """
     cluster_ids: set[str] = set()
     answer = server.server_answer
     if answer and answer.configuration:

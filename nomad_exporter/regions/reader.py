@@ -47,12 +47,12 @@ class RegionReader:
     agents: Store[Any]
     regions: RegionStore[Any]
     find_wire: Callable[[Agent], Wire | None]
-    """Returns the wire to an agent, or None if a reload has removed or changed the agent."""
+    """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     clock: Clock
     on_changes: Callable[[Agent, Sequence[Change]], None]
     """Receives what an attempt has changed about a server, such as that its polls now fail."""
-    beside_polls: Callable[[], AbstractContextManager[object]] = nullcontext
-    """The context in which a read runs. It lets the polls of agents go on while a long list is decoded."""
+    without_blocking_polls: Callable[[], AbstractContextManager[object]] = nullcontext
+    """Returns the context in which a read runs. The context lets polls of agents go on while a long list is decoded."""
 
     def scheduled_polls(self, region: RegionKey) -> list[ScheduledPoll]:
         """Return a scheduled poll for each enabled subject of a region."""
@@ -78,7 +78,7 @@ class RegionReader:
         """
         began = self.clock()
         servers = servers_to_ask(self.agents.servers_of(region), subject.source)
-        with self.beside_polls():
+        with self.without_blocking_polls():
             for server in servers[:MAX_ATTEMPTS]:
                 reading = self._ask(server, region, subject, lateness)
                 if reading and not _could_another_server_answer(reading):
@@ -86,7 +86,7 @@ class RegionReader:
                 time_left = subject.interval - lateness - self.clock().since(began)
                 if time_left < subject.timeout:
                     break
-        # A backoff would also delay the attempt with a server that may still answer.
+        # HUNG starts a backoff of the whole read, which must not delay asking a server that may still answer.
         if self._have_all_servers_hung(region, subject):
             return PollOutcome.HUNG
         return PollOutcome.COMPLETED
@@ -123,7 +123,7 @@ class RegionReader:
             return reading  # A reload has disabled the subject.
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
         self._record_poll(server.agent, replace(reading, outcome=receipt))
-        # The other servers are no longer asked, so their old failures would never end.
+        # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)
         return reading

@@ -31,4 +31,7 @@ class Subject(Generic[A, M]):
     metrics: M
     """The metric families that an answer fills. The store passes them on to its ``render`` function."""
     annotate: Callable[[RegionKey, A], A] = _unchanged
-    """Adds what only the exporter knows to an answer. It must return the same object if nothing is new."""
+    """Adds to an answer what only the exporter knows, such as the names that discovery has given to nodes.
+
+    If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
+    """

@@ -11,7 +11,6 @@ from nomad_exporter.nomad.agent import RegionKey
 
 DOWN = "down"
 
-
 NODE_STATUSES = ("initializing", "ready", "disconnected", DOWN)
 
 
@@ -21,6 +20,7 @@ class Node:
 
     id: str
     name: str
+    """The name that the node has registered. In ``Nodes.current``, it is the node's unique label ``agent`` instead."""
     _: KW_ONLY
     address: str = ""
     """The host of its HTTP API, without the port."""
@@ -46,9 +46,10 @@ class Node:
 
 @dataclass(frozen=True, slots=True)
 class NodeNames:
-    """The labels ``agent`` that discovery has given out in a region, so that a node has the name of its agent."""
+    """The names that discovery has given out in a region, so that a node and its agent share the label ``agent``."""
 
     by_id: Mapping[str, str] = field(default_factory=dict)
+    """The name of each node that discovery knows, by node ID."""
     reserved: frozenset[str] = frozenset()
     """The names of the servers, which no other node may have."""
     suffix: str = ""
@@ -72,6 +73,7 @@ class Nodes:
     invalid_fields: tuple[str, ...] = ()
     omitted: Mapping[str, int] = field(default_factory=dict)
     has_leader: bool = True
+    """Whether the server that answered knew a leader."""
     names: NodeNames = OWN_NAMES
 
     @cached_property
@@ -129,7 +131,8 @@ def _name_uniquely(nodes: Iterable[Node], names: NodeNames) -> Iterable[Node]:
             choices = (choice + names.suffix for choice in possible_names(node.name, node.id))
             name = next((choice for choice in choices if choice not in taken), None)
         if not name:
-            continue  # Other nodes have taken even the name with this node's whole ID, which they must have imitated.
+            # Even the name with the whole ID is taken. That happens only if another node registers it on purpose.
+            continue
         taken.add(name)
         if name == node.name:
             yield node

@@ -66,7 +66,7 @@ def decode(reply: Reply) -> Nodes:
     """
     nodes = _decode_list(reply)
     if not nodes.has_leader:
-        raise NoLeader  # Without a leader, no state changes, whatever happens to a node.
+        raise NoLeader  # Only a leader updates the list, so a node that has died would still be listed as ready.
     return nodes
 
 
@@ -167,7 +167,8 @@ def _join(pages: list[Nodes], previous: Nodes | None) -> Nodes:
     """
     nodes_by_id = {node.id: node for page in pages for node in page.listed}
     listed = tuple(nodes_by_id.values())
-    # In a busy cluster, the index moves all the time while the nodes stay the same. The old object shows that.
+    # In a busy cluster, the index moves all the time while the nodes stay the same. Keep the old tuple then, because
+    # discovery tests with "is" whether a node has changed.
     if previous and previous.listed == listed:
         listed = previous.listed
     invalid_fields = tuple(name for page in pages for name in page.invalid_fields)
