@@ -13,8 +13,8 @@ class FirstPolls:
     """Tracks which agents have not been polled yet. Only one thread may change it, but any thread may read it.
 
     ``pending`` has the agents that the exporter started with and has not polled yet. Agents that are added later do not
-    count. ``polled_clusters`` has the names of the clusters of which every agent had been polled at some time. A
-    cluster stays in that set when it gets new agents.
+    count. ``polled_clusters`` has the names of the clusters of which every agent has been polled. A cluster stays in
+    that set when it later gets new agents.
     """
 
     def __init__(self) -> None:

@@ -31,7 +31,10 @@ class Identity:
 
     _: KW_ONLY
     confirmed: AgentSelf | None = None
-    """The newest answer of the confirmed agent. None before the first answer, and while several agents answer."""
+    """The newest answer of the confirmed agent. None before the first answer, and while several agents answer.
+
+    The first agent at an address is confirmed at once. A later agent is confirmed after ``CONFIRMING_ANSWERS``.
+    """
     ids: tuple[str, ...] = ()
     """The IDs in recent answers, without duplicates. The newest ID is last."""
     repeats: int = 0

@@ -130,7 +130,7 @@ class Poller:
 
     store: Store[Any]
     find_wire: Callable[[Agent], Wire | None]
-    """Returns the wire to an agent, or None if a reload has removed or changed the agent."""
+    """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     tokens: Tokens
     """Knows how long the exporter's tokens are valid."""
     clock: Clock
@@ -139,7 +139,7 @@ class Poller:
     sources: Collection[Source[Any]]
     """The enabled sources."""
     on_changes: Callable[[Agent, Sequence[Change]], None]
-    """Receives the changes of each reading that does not merely repeat the previous answer."""
+    """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer."""
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader."""
     on_return: Callable[[Agent], None] = _ignore
@@ -186,7 +186,7 @@ class Poller:
                 self.on_behind(behind)
             for region in _joined_or_left(before, after):
                 self.on_region_change(region)
-        if _has_other_membership(before, after):
+        if _has_membership_changed(before, after):
             self.on_membership_change(agent)
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
@@ -213,7 +213,8 @@ def _has_returned(before: Snapshot, health: Reading[Any]) -> bool:
     failure = before[HEALTH].failure
     if failure and failure.counts_as_lost_voter:
         return True
-    # A gateway may close every connection. The polls that this adds are affordable only for the few servers.
+    # A closed connection can mean a restart. But some gateways close every connection, and then each poll of health
+    # causes an extra poll of self. That is affordable for the few servers, but not for all clients.
     return health.was_closed and before.may_be_server
 
 
@@ -224,7 +225,7 @@ def _joined_or_left(before: Snapshot, after: Snapshot) -> list[RegionKey]:
     return [region for region in (before.server_region, after.server_region) if region]
 
 
-def _has_other_membership(before: Snapshot, after: Snapshot) -> bool:
+def _has_membership_changed(before: Snapshot, after: Snapshot) -> bool:
     """Return whether gossip or the Raft configuration has changed, or another agent has begun to answer."""
     if after.other_agent and not before.other_agent:
         return True

@@ -86,12 +86,12 @@ class ServerIndex:
         if leader is None:
             return self._find_new_leader(server.leadership, agent)
         if leader.agent == agent:
-            return self._find_behind_of_leader(leader, server.leadership)
+            return self._find_behind_leader(leader, server.leadership)
         if server.agent == agent and server.replication.seems_behind(leader.replication):
             return [agent]
         return []
 
-    def _find_behind_of_leader(self, leader: Snapshot, leadership: Leadership) -> list[Agent]:
+    def _find_behind_leader(self, leader: Snapshot, leadership: Leadership) -> list[Agent]:
         """Return the servers that seem behind the newest answer of their ``leader``."""
         followers = [*self._peers(leadership), *self._find_leaderless_voters(leader)]
         behind = [follower.agent for follower in followers if follower.replication.seems_behind(leader.replication)]

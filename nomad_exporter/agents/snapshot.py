@@ -85,7 +85,7 @@ class SourceState(Struct, Generic[A], frozen=True):
     source: Source[A]
     last: Reading[A] | None = None
     evidence: Reading[A] | None = None
-    """The newest reading that did not fail on the side of the exporter."""
+    """The newest reading that says something about the agent. A failure on the exporter's side, as of DNS, does not."""
     answer: A | None = None
     answered: Instant | None = None
     last_failure: tuple[Failure, Instant] | None = None
@@ -96,7 +96,8 @@ class SourceState(Struct, Generic[A], frozen=True):
     def after(self, reading: Reading[A]) -> SourceState[A]:
         """Return the state with ``reading`` added.
 
-        Only count a reading that began before the newest reading, or that failed because the server had no leader.
+        Two kinds of readings change nothing but the numbers of polls and failures: a reading that began before the
+        newest reading, and a reading that failed because the server had no leader.
         """
         outcome = reading.outcome
         polls = self.polls + 1
@@ -150,7 +151,7 @@ class Snapshot(Struct, frozen=True):
     consecutive_failures: int = 0
     """The number of polls of ``health`` in a row that had no response at all."""
     unresponsive_at: Instant | None = None
-    """When the newest of these polls ended."""
+    """When the newest poll of ``health`` without any response ended."""
     stable_since: Instant | None = None
     """Since when the answers to ``self`` repeat the leader and the Raft configuration. None right after a change."""
     identity: Identity = _NO_IDENTITY
@@ -282,7 +283,7 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def may_be_server(self) -> bool:
-        """Whether the agent may count as a server: as a leader, a peer, a witness, or a source about its region.
+        """Whether the agent may count as a server: as a leader, as a peer, or as a source of facts about its cluster.
 
         A client runs the jobs of others and can claim anything. So an agent that is configured or discovered only as a
         client never counts as a server.
@@ -328,7 +329,7 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def own_leadership(self) -> Leadership | None:
-        """The leadership that followers report if this server leads. None if the agent does not count as a server."""
+        """The ``leadership`` that followers would report if this server led. None if the agent is not a server."""
         answer = self.server_answer
         if answer is None or answer.member is None:
             return None
@@ -353,7 +354,10 @@ class Snapshot(Struct, frozen=True):
         return self.replication.committed_before(poll)
 
     def is_silent_since(self, source: Source[Any]) -> bool:
-        """Return whether the newest poll of ``health`` or ``self`` had no response, after ``source`` was answered."""
+        """Return whether the agent has stopped responding since its newest answer to ``source``.
+
+        That is the case if the newest poll of ``health`` or of ``self`` ended later and had no response.
+        """
         for state in (self[HEALTH], self[SELF]):
             failure = state.failure
             if failure is None or state.last is None or not failure.counts_as_lost_voter:

@@ -32,7 +32,7 @@ class Entry(Struct, Generic[R], frozen=True):
 
 
 Render = Callable[[Snapshot, Source[Any] | None, R | None], R]
-"""Renders a snapshot, given the one source that changed and the previous rendering. Both are None the first time."""
+"""Renders a snapshot, given the source that changed and the previous rendering. Both are None to render everything."""
 
 
 class Store(Generic[R]):
@@ -149,7 +149,8 @@ class Store(Generic[R]):
             self._put(entry.snapshot.cleared(source), source, entry)
 
     def stop(self) -> None:
-        """Discard all further readings. The exporter closes its connections when it ends, which is no agent's fault."""
+        """Discard all further readings."""
+        # A stopping exporter closes its connections. The polls that fail as a result must not count against the agents.
         self._is_stopped = True
 
     def record_activity(self, at: Instant) -> None:

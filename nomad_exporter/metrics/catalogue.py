@@ -1,4 +1,7 @@
-"""The catalogue of the families about agents, clusters and discovery. Each subject of regions brings its own."""
+"""The catalogue of the families about agents, clusters and discovery.
+
+The families about what is read from a region, such as its nodes, are in the ``SubjectMetrics`` of that subject.
+"""
 
 from __future__ import annotations
 

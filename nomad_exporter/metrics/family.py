@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
-from enum import StrEnum
+from enum import StrEnum, auto
 from functools import cached_property
 from typing import Generic, Literal, TypeVar
 
@@ -20,12 +20,19 @@ Samples = Collection[Sample]
 
 
 class Lifetime(StrEnum):
-    """How long the samples of an answer are exported. The value is a phrase for the documentation."""
+    """How long the samples of an answer are exported."""
 
-    MAX_AGE = "until the answer is older than `--poll.max-age`"
-    MOMENT = "until a poll of its source fails or is not sent, or a poll of health or self has no response"
-    TERM = "the same; the claim to lead also ends when another server of the cluster reports a leader of a higher term"
-    CONFIGURED = "as long as the agent is configured, with the last known values"
+    MAX_AGE = auto()
+    """Until the answer is older than ``--poll.max-age``."""
+    MOMENT = auto()
+    """Like ``MAX_AGE``, but only while the answer describes the present moment.
+
+    That ends when a poll of its source fails or is not sent, or when a poll of ``health`` or ``self`` has no response.
+    """
+    TERM = auto()
+    """Like ``MOMENT``. A claim to lead also ends when another server reports a leader of a higher Raft term."""
+    CONFIGURED = auto()
+    """As long as the agent is monitored, with the last known values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +53,7 @@ class Family(Generic[T]):
     origin: str
     """The source of the values, for HELP and the documentation."""
     samples: Callable[[T], Samples]
-    """A pure function that returns the samples of a subject, such as an answer or the state of a source."""
+    """A pure function that returns the samples of some data, such as an answer or the state of a source."""
     labels: tuple[str, ...] = ()
     """The names of the family's own labels. The labels that identify an agent are added when it is rendered."""
     type: Literal["gauge", "counter"] = "gauge"

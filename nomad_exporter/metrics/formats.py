@@ -54,12 +54,12 @@ def format_value(value: Number) -> str:
     return repr(value)
 
 
-def render_family(family: Family[T], subject: T, labels: str) -> bytes:
-    """Render the sample lines of ``family`` for ``subject``.
+def render_family(family: Family[T], data: T, labels: str) -> bytes:
+    """Render the sample lines of ``family`` for ``data``.
 
     ``labels`` are formatted labels, such as ``agent="a"``. They come before each sample's own labels.
     """
-    samples = family.samples(subject)
+    samples = family.samples(data)
     if len(samples) > 1:
         samples = unique_samples(samples).items()
     return format_samples(family.name, family.labels, samples, labels)
@@ -69,9 +69,9 @@ Chunks = tuple[bytes, ...]
 """Rendered sample lines, with one chunk for each family of a table, in the order of the table."""
 
 
-def render_table(table: Sequence[Family[T]], subject: T, labels: str) -> Chunks:
+def render_table(table: Sequence[Family[T]], data: T, labels: str) -> Chunks:
     """Render the sample lines of each family of ``table``, as ``render_family`` does."""
-    return tuple([render_family(family, subject, labels) for family in table])
+    return tuple([render_family(family, data, labels) for family in table])
 
 
 def unique_samples(samples: Samples) -> dict[tuple[str, ...], Number]:

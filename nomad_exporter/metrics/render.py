@@ -111,7 +111,7 @@ def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered)
         transitions = render_table(TRANSITIONS, snapshot.history, previous.labels)
     answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
     rendered = replace(previous, snapshot=snapshot, polls=polls, transitions=transitions, answers=answers)
-    if _has_new_answer(snapshot, source, previous):
+    if _needs_rendering(snapshot, source, previous):
         return _render_answer(rendered, source)
     return rendered
 
@@ -127,13 +127,13 @@ def _with_registration(rendered: Rendered) -> Rendered:
     return replace(rendered, answers={**rendered.answers, SELF: RenderedAnswer(chunks, b"")})
 
 
-def _has_new_answer(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> bool:
-    """Return whether the newest poll of ``source`` was answered, and the answer is not rendered yet."""
+def _needs_rendering(snapshot: Snapshot, source: Source[Any], previous: Rendered) -> bool:
+    """Return whether the newest poll of ``source`` was answered, and the answer must be rendered now."""
     state = snapshot[source]
     if state.answer is None or state.failure:
         return False
     if previous.series.is_over(state.answered or _NEVER):
-        return True  # An unchanged answer counts again in the next hour of the budget.
+        return True  # The budget begins a new hour, and must admit the series of an unchanged answer again.
     return source not in previous.answers or state.answer != previous.snapshot[source].answer
 
 

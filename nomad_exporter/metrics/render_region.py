@@ -30,7 +30,7 @@ class RenderedListing:
 
 def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> RenderedListing:
     """Render as many items of a listing as the budget allows. Reuse the lines of the items that have not changed."""
-    # An unchanged answer counts again in the next hour of the budget.
+    # When the budget begins a new hour, it must admit the items of an unchanged answer again.
     if previous and previous.answer is listing.answer and not previous.budget.is_over(listing.answered):
         return previous
     metrics: SubjectMetrics[Any, Any] = listing.subject.metrics

@@ -1,4 +1,4 @@
-"""The metrics of a subject of regions: families about the whole answer, and families about each of its items."""
+"""The metrics of a subject, such as the nodes of a region: families about the whole answer, and about each item."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class SubjectMetrics(Generic[A, Item]):
     item_labels: Callable[[RegionKey, Item], str]
     """Returns the formatted labels that come first in every series about an item."""
     item_identity: Callable[[Item], Hashable]
-    """Returns all label values of an item that its owner can choose. With other values, the item has new series."""
+    """Returns the label values that Nomad's users can choose, such as a node's name. New values create new series."""
     items_per_hour: int
     """How many different identities a region may have in an hour. Further items are left out."""
 

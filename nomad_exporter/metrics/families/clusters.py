@@ -1,6 +1,6 @@
 """Families about a cluster. They depend on the instant of the scrape.
 
-A cluster has samples from the first poll of its last agent until no agent of the cluster is configured.
+The samples of a cluster begin when all its agents have been polled once. They end when it has no agents any more.
 """
 
 from __future__ import annotations

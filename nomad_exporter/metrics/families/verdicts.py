@@ -58,7 +58,7 @@ def _up(agent: AgentAtScrape) -> Samples:
     state = agent.snapshot[SELF]
     if state.last is None:
         return ()
-    # A stale answer is not "up": the poller may be stuck, for example in name resolution.
+    # An old answer is not "up": the poller may be stuck, for example in name resolution.
     is_fresh = agent.now.since(state.last.ended) <= agent.max_age
     return one(int(state.failure is None and is_fresh))
 
