@@ -50,7 +50,7 @@ MAX_NEW_DESCRIPTORS = 30
 """More polls at the same moment need more descriptors; a leak of one for each poll would be ``POLLS``."""
 
 MAX_THREADS = 3 * (len(HOSTILE) + len(HEALTHY)) + SPARE_THREADS + 10
-"""One for each poll job that can hang, spare ones, and those of the exporter itself."""
+"""One for each scheduled poll that can hang, spare ones, and those of the exporter itself."""
 
 Samples = Mapping[str, Mapping[str, float]]
 """The values of a page by sample name and agent; the maximum if an agent has several."""
