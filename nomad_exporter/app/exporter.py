@@ -330,7 +330,8 @@ class Exporter:
                 return
             for poll in polls:
                 self._schedule.remove(poll.name)
-        self._regions.keep(self._agents.regions())
+        with self._workers.waiting():  # The store of regions may be rendering a long list.
+            self._regions.keep(self._agents.regions())
 
 
 def _agent_sources(config: Config) -> tuple[Source[Any], ...]:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Sequence
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.sources import Source
+from nomad_exporter.nomad.sources import HEALTH, Source
+from nomad_exporter.regions.listing import raft_ids
 
 
-def servers_to_ask(servers: Iterable[Snapshot], source: Source[Any]) -> list[Snapshot]:
+def servers_to_ask(servers: Sequence[Snapshot], source: Source[Any]) -> list[Snapshot]:
     """Return the ``servers`` of a region that have its current state, in the order in which to ask them.
 
     The server that answered last comes first, so that the reads stay with a server that works. Servers whose last read
@@ -24,7 +26,21 @@ def servers_to_ask(servers: Iterable[Snapshot], source: Source[Any]) -> list[Sna
             failed_at = state.last.ended.monotonic
         return failed_at, state.answer is None, server.agent.name
 
-    return sorted(filter(_has_current_state, servers), key=rank)
+    suitable = [server for server in _of_largest_cluster(servers) if _has_current_state(server)]
+    return sorted(suitable, key=rank)
+
+
+def _of_largest_cluster(servers: Sequence[Snapshot]) -> list[Snapshot]:
+    """Return the responding servers, except those of a cluster that fewer of them belong to than to another cluster.
+
+    A listed address may lead to a healthy server of another cluster, whose region has the same name.
+    """
+    responding = [(server, raft_ids(server)) for server in servers if server[HEALTH].failure is None]
+    reports_by_id = Counter(raft_id for _, ids in responding for raft_id in ids)
+    most_reports = max(reports_by_id.values(), default=0)
+    largest_cluster = {raft_id for raft_id, reports in reports_by_id.items() if reports == most_reports}
+    # A server that has reported no IDs cannot be told apart from the others.
+    return [server for server, ids in responding if not ids or not ids.isdisjoint(largest_cluster)]
 
 
 def _has_current_state(server: Snapshot) -> bool:

@@ -34,6 +34,7 @@ class Listing(Generic[A]):
     region: RegionKey
     subject: Subject[A, Any]
     answer: A
+    requested: Instant
     answered: Instant
     server: AskedServer
 
@@ -48,14 +49,19 @@ def describe_server(server: Snapshot, *, has_closed_connection: bool = False) ->
     Set ``has_closed_connection`` if the server has closed a connection since its snapshot was made. The server may then
     have restarted, so its own ID is left empty.
     """
-    cluster_ids: set[str] = set()
+    own_id = "" if has_closed_connection else confirmed_id(server)
+    return AskedServer(server.agent.key, own_id, raft_ids(server))
+
+
+def raft_ids(server: Snapshot) -> frozenset[str]:
+    """Return the Raft IDs that a server has last reported for itself and for its peers."""
+    ids: set[str] = set()
     answer = server.server_answer
     if answer and answer.configuration:
-        cluster_ids.update(peer.id for peer in answer.configuration)
+        ids.update(peer.id for peer in answer.configuration)
     if answer and answer.member and answer.member.id:
-        cluster_ids.add(answer.member.id)
-    own_id = "" if has_closed_connection else confirmed_id(server)
-    return AskedServer(server.agent.key, own_id, frozenset(cluster_ids))
+        ids.add(answer.member.id)
+    return frozenset(ids)
 
 
 def confirmed_id(server: Snapshot) -> str:

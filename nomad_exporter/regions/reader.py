@@ -118,9 +118,9 @@ class RegionReader:
         if not self._is_still_server_of(region, server.agent):
             return None
         asked = describe_server(server, has_closed_connection=reading.was_closed)
-        entry = self.regions.record(region, source, answer, reading.ended, asked)
+        entry = self.regions.record(region, reading, asked)
         if entry is None:
-            return reading  # A reload has disabled the subject.
+            return reading  # A reload has disabled the subject, or has started a newer read.
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
         self._record_poll(server.agent, replace(reading, outcome=receipt))
         # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.

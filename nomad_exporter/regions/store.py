@@ -7,6 +7,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Generic, Protocol, TypeVar
 
+from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import A, Source
@@ -65,15 +66,19 @@ class RegionStore(Generic[R]):
         with self._lock:
             self._entries = {key: entry for key, entry in self._entries.items() if entry.listing.region in regions}
 
-    def record(
-        self, region: RegionKey, source: Source[A], answer: A, answered: Instant, server: AskedServer
-    ) -> RegionEntry[R] | None:
-        """Keep an answer as the newest listing, and return its entry. Return None if the subject is disabled."""
+    def record(self, region: RegionKey, reading: Reading[Any], server: AskedServer) -> RegionEntry[R] | None:
+        """Keep the answer of a successful reading as the newest listing, and return its entry.
+
+        Return None if the subject is disabled, or if a read that began later has already been recorded.
+        """
         with self._lock:
-            subject = self._subjects.get(source)
+            subject = self._subjects.get(reading.source)
             if subject is None:
                 return None
-            return self._put(Listing(region, subject, answer, answered, server))
+            newest = self.get(region, reading.source)
+            if newest and reading.began.since(newest.requested) < 0:
+                return None
+            return self._put(Listing(region, subject, reading.outcome, reading.began, reading.ended, server))
 
     def _put(self, listing: Listing[Any]) -> RegionEntry[R]:
         """Annotate, render and keep a listing. The caller holds the lock."""

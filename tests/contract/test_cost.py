@@ -81,7 +81,7 @@ def poll_and_serve(bodies: Bodies) -> None:
                 store.record(agent, Reading(source, source.read(Reply(200, body)), NOW, 0.0))
         nodes = NODES.read(Reply(200, bodies.get(NODES.path, DEFAULTS[NODES.path])))
         for region in store.regions():
-            regions.record(region, NODES, nodes, NOW, ANY_SERVER)
+            regions.record(region, Reading(NODES, nodes, NOW, 0.0), ANY_SERVER)
         fleet = [entry.snapshot for entry in store.entries()]
         known = next_state(known, fleet, store.polled_clusters, NOW, WITH_AUTOPILOT)
     assert regions.fresh_entries(NOW)

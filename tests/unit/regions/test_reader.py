@@ -266,7 +266,9 @@ def test_equal_index_of_another_cluster_does_not_keep_its_nodes(monitor: Monitor
     monitor.poll_for(INTERVAL)
     index = monitor.reader.regions.get(REGION, NODES).answer.index
     former_server = AskedServer(("default", "s1.global"), "former", frozenset({"former"}))
-    monitor.reader.regions.record(REGION, NODES, Nodes((Node("1", "former"),), index), monitor.now(), former_server)
+    monitor.reader.regions.record(
+        REGION, Reading(NODES, Nodes((Node("1", "former"),), index), monitor.now(), 0.0), former_server
+    )
     monitor.poll_for(INTERVAL)
 
     assert [node.name for node in monitor.reader.regions.get(REGION, NODES).answer.current] == ["c1", "c2", "c3"]

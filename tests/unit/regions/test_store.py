@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.nodes.model import Node, NodeNames, Nodes, with_names
 from nomad_exporter.regions.nodes.source import NODES
@@ -19,16 +20,23 @@ ONE_NODE = Nodes((Node("1", "c1"),))
 def store_with(*regions):
     store = region_store(max_age=45.0)
     for region in regions:
-        store.record(region, NODES, ONE_NODE, NOW, ANY_SERVER)
+        store.record(region, Reading(NODES, ONE_NODE, NOW, 0.0), ANY_SERVER)
     return store
 
 
 def test_each_region_has_its_newest_answer():
     store = store_with(EAST, WEST)
     newer = Nodes(())
-    store.record(WEST, NODES, newer, NOW + 1, ANY_SERVER)
+    store.record(WEST, Reading(NODES, newer, NOW + 1, 0.0), ANY_SERVER)
 
     assert store.fresh_answers(NODES, NOW + 1) == {EAST: ONE_NODE, WEST: newer}
+
+
+def test_slow_read_does_not_replace_the_answer_of_a_read_that_began_later():
+    store = store_with(EAST)
+
+    assert store.record(EAST, Reading(NODES, Nodes(()), NOW + -1, 3.0), ANY_SERVER) is None
+    assert store.get(EAST, NODES).answer is ONE_NODE
 
 
 def test_old_answer_is_kept_but_not_shown():
@@ -50,7 +58,7 @@ def test_disabled_subject_loses_its_listings_and_takes_no_new_ones():
     store = store_with(EAST)
     store.configure(replace(subject, is_enabled=False) for subject in store.subjects)
 
-    assert store.record(WEST, NODES, ONE_NODE, NOW, ANY_SERVER) is None
+    assert store.record(WEST, Reading(NODES, ONE_NODE, NOW, 0.0), ANY_SERVER) is None
     assert store.fresh_entries(NOW) == []
     assert store.subjects == ()
 
@@ -60,7 +68,7 @@ def test_new_names_apply_to_the_stored_answer_and_to_later_answers():
     names = {EAST: NodeNames(by_id={"1": "renamed"})}
     store.configure(replace(subject, annotate=partial(with_names, names)) for subject in store.subjects)
     (stored,) = store.fresh_entries(NOW)
-    later = store.record(EAST, NODES, Nodes(ONE_NODE.listed), NOW + 1, ANY_SERVER)
+    later = store.record(EAST, Reading(NODES, Nodes(ONE_NODE.listed), NOW + 1, 0.0), ANY_SERVER)
 
     assert stored.listing.answered == NOW
     assert [node.name for node in stored.rendered.item_chunks] == ["renamed"]

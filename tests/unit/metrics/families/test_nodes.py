@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.regions.nodes.model import Node, Nodes
@@ -19,7 +20,7 @@ def page_with(nodes: Any) -> str:
     """Return the metrics of a server whose region has these nodes, without the labels of the cluster."""
     store = store_of(recorded(HEALTH, LEADER), recorded(SELF, LEADER))
     regions = region_store()
-    regions.record(RegionKey("default", "global"), NODES, nodes, NOW, ANY_SERVER)
+    regions.record(RegionKey("default", "global"), Reading(NODES, nodes, NOW, 0.0), ANY_SERVER)
     page = handle(site_of(store, regions=regions), get("/metrics"), NOW + 5).body.decode()
     return page.replace(',nomad_cluster="default",nomad_region="global"', "")
 
