@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
 
+from nomad_exporter.base import logs
+
 SPARE_THREADS = 32
 """How many idle threads are kept for later calls. Further idle threads end."""
 
@@ -22,9 +24,13 @@ Call = Callable[[], object]
 _Inbox = SimpleQueue[Call | None]
 """Where an idle thread waits for its next call. None tells the thread to end."""
 
+_log = logs.get_logger(__name__)
+
 
 class Workers:
-    """Runs calls in threads, in the order in which they were submitted. A call must not raise.
+    """Runs calls in threads, in the order in which they were submitted.
+
+    An exception of a call is logged as an internal error, and does not affect the other calls.
 
     This class does not limit the number of threads, so the caller must limit the number of unfinished calls. If the
     operating system refuses another thread, a call waits until a thread is idle.
@@ -133,7 +139,10 @@ class Workers:
     def _run_calls(self, inbox: _Inbox) -> None:
         """Run the calls that arrive in ``inbox``. This is the main function of each thread."""
         while call := inbox.get():
-            call()
+            try:
+                call()
+            except BaseException as error:  # noqa: BLE001  # A thread that ends with the slot would stop all calls.
+                _log.internal_error(error, during=self._name)
             self._become_idle(inbox)
         with self._lock:
             self._threads.discard(threading.current_thread())

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 
 import pytest
 
 from nomad_exporter.schedule import workers as module
 from nomad_exporter.schedule.workers import Workers
-from tests.support.schedules import Calls
+from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import PATIENCE, eventually
 
 
@@ -97,6 +97,30 @@ def test_exception_while_waiting_keeps_the_slot(workers: Workers) -> None:
 
     assert caught.wait_for(3)
     assert calls.wait_for(1)
+
+
+@pytest.mark.parametrize("error", [KeyError, SystemExit])
+@pytest.mark.parametrize("is_waiting", [False, True], ids=["computing", "waiting"])
+def test_exception_of_a_call_is_logged_and_frees_the_slot(
+    workers: Workers, error: type[BaseException], is_waiting: bool
+) -> None:
+    calls = Calls()
+
+    def fail() -> None:
+        with workers.waiting() if is_waiting else nullcontext():
+            raise error("hidden-text")
+
+    with recorded_log(module.__name__) as records:
+        workers.submit(fail)
+        eventually(lambda: bool(records))
+        workers.submit(calls)
+        assert calls.wait_for(1)
+
+    (record,) = records
+    fields = vars(record)["fields"]
+    assert record.getMessage() == "internal error"
+    assert (fields["during"], fields["error"]) == ("test", error.__name__)
+    assert "hidden-text" not in str(vars(record))
 
 
 def test_idle_thread_is_used_again(workers: Workers) -> None:
