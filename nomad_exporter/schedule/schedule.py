@@ -159,17 +159,25 @@ class Schedule:
 
     def _run_and_record(self, entry: TimetableEntry) -> None:
         """Run a poll, and record the end of the run in the timetable. Called in a worker thread."""
-        began = self._clock()
-        self._on_activity(began)
-        lateness = max(0.0, began.monotonic - entry.due)
-        outcome = _run_safely(entry.poll, lateness)
+        outcome = PollOutcome.COMPLETED
+        try:
+            began = self._clock()
+            self._on_activity(began)
+            lateness = max(0.0, began.monotonic - entry.due)
+            outcome = _run_safely(entry.poll, lateness)
+        finally:  # The timetable never starts a poll again while it counts the poll as running.
+            self._record_end(entry, outcome)
+
+    def _record_end(self, entry: TimetableEntry, outcome: PollOutcome) -> None:
+        """Plan the next run of a poll whose run has ended."""
         ended = self._clock()
-        self._on_activity(ended)
         with self._lock:
             skipped = self._timetable.end(entry, outcome, ended.monotonic)
+        self._advance_beat(ended)
+        # The callbacks come last, so that a bug in them cannot prevent the next run.
+        self._on_activity(ended)
         if skipped:
             self._on_skip(skipped)
-        self._advance_beat(ended)
 
 
 def _run_safely(poll: ScheduledPoll, lateness: float) -> PollOutcome:

@@ -21,7 +21,7 @@ from collections.abc import Callable, Hashable, Iterable
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum
 
-from nomad_exporter.base import clock
+from nomad_exporter.base import clock, logs
 from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 
 CAPACITY = 1024
@@ -38,6 +38,8 @@ RECHECK_SECONDS = 1.0
 
 _MAX_DOUBLINGS = 16
 """Keeps the power of two small for a poll that has hung for days."""
+
+_log = logs.get_logger(__name__)
 
 
 class PollOutcome(Enum):
@@ -210,6 +212,15 @@ def _entry_after_change(old: TimetableEntry, poll: ScheduledPoll, now: float) ->
     return TimetableEntry(poll, due, hung_runs)
 
 
+def _is_wanted(poll: ScheduledPoll) -> bool:
+    """Return whether ``poll`` is to run now. A poll whose ``is_wanted`` raises an exception counts as wanted."""
+    try:
+        return poll.is_wanted()
+    except Exception as error:  # noqa: BLE001  # The polls that have already left their queue would never run again.
+        _log.internal_error(error, during="poll", poll=poll.name)
+        return True
+
+
 class _Queue:
     """Entries in the order in which they are due."""
 
@@ -227,7 +238,7 @@ class _Queue:
             _, _, entry = heapq.heappop(self._heap)
             if entry.is_removed:
                 continue
-            if entry.poll.is_wanted():
+            if _is_wanted(entry.poll):
                 entry.recheck_delay = RECHECK_SECONDS
                 return entry
             entry.due = now + min(entry.recheck_delay, entry.poll.interval)

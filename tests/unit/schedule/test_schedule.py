@@ -168,6 +168,21 @@ def test_failed_poll_runs_again(runner: ScheduleRunner) -> None:
     assert calls.wait_for(3)
 
 
+@pytest.mark.parametrize("failing_call", [1, 2], ids=["start", "end"])
+def test_poll_runs_again_after_a_bug_in_the_bookkeeping(runner: ScheduleRunner, failing_call: int) -> None:
+    class FailsOnce(Calls):
+        def __call__(self, *_: object) -> None:
+            super().__call__()
+            if self.number == failing_call:
+                raise ZeroDivisionError
+
+    calls = Calls()
+    runner.activity = FailsOnce()
+    runner.start(new_poll(interval=0.02, action=calls))
+
+    assert calls.wait_for(3)
+
+
 def test_added_poll_runs_and_removed_poll_does_not(runner: ScheduleRunner) -> None:
     old, new = Calls(), Calls()
     schedule = runner.start(new_poll("s1", 0.02, old))

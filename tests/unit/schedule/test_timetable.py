@@ -21,6 +21,7 @@ from nomad_exporter.schedule.timetable import (
     TimetableEntry,
     next_due,
 )
+from tests.support.schedules import recorded_log
 
 COMPLETED, HUNG = PollOutcome.COMPLETED, PollOutcome.HUNG
 
@@ -270,6 +271,21 @@ def test_poll_runs_soon_after_it_is_wanted(unwanted: float, delay: float) -> Non
     wanted.append(True)
 
     assert simulation.run(delay + 0.1).runs["s1 health"]
+
+
+def test_bug_in_is_wanted_is_logged_and_loses_no_poll() -> None:
+    def fail() -> bool:
+        raise ZeroDivisionError
+
+    timetable = Timetable()
+    for poll in (new_poll("s1"), new_poll("s2", is_wanted=fail), new_poll("s3")):
+        timetable.add(poll, START)
+
+    with recorded_log("nomad_exporter.schedule") as records:
+        taken = timetable.take(START)
+
+    assert [entry.poll.name for entry in taken] == ["s1", "s2", "s3"]
+    assert [(record.getMessage(), vars(record)["fields"]["poll"]) for record in records] == [("internal error", "s2")]
 
 
 # New, changed and removed polls.
