@@ -10,7 +10,7 @@ import logging
 import os
 import select
 import threading
-from queue import Full, Queue
+from queue import SimpleQueue
 
 MAX_LINES = 10_000
 """How many lines can wait to be written. Further lines are dropped."""
@@ -25,7 +25,10 @@ class LineQueue(logging.Handler):
     def __init__(self, descriptor: int) -> None:
         super().__init__()
         self._descriptor = descriptor
-        self._lines: Queue[str] = Queue(MAX_LINES)
+        # The garbage collector can log an error in a thread that is inside ``put`` or ``get``. Queue would deadlock
+        # then, but SimpleQueue is reentrant.
+        # An event in the queue is set when all lines before the event are written.
+        self._queue: SimpleQueue[str | threading.Event] = SimpleQueue()
         # Two counters, so that no further lock is needed.
         self._overflowed = 0  # Changed under the lock of the handler.
         self._failed_writes = 0  # Changed by the writing thread.
@@ -38,30 +41,31 @@ class LineQueue(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         """Add the line for ``record`` to the queue. The caller holds the lock of the handler."""
-        try:
-            self._lines.put_nowait(self.format(record))
-        except Full:
+        if self._queue.qsize() < MAX_LINES:
+            self._queue.put(self.format(record))
+        else:
             self._overflowed += 1
 
     def flush(self) -> None:
         """Wait until all lines are written, but at most ``FLUSH_SECONDS``."""
-        # Queue.join has no timeout.
-        with self._lines.all_tasks_done:
-            self._lines.all_tasks_done.wait_for(lambda: not self._lines.unfinished_tasks, FLUSH_SECONDS)
+        written = threading.Event()
+        self._queue.put(written)
+        written.wait(FLUSH_SECONDS)
 
     def _write_forever(self) -> None:
         """Write each line. Whenever the queue is empty, report how many lines were dropped since the last report."""
         reported = 0
         while True:
-            line = self._lines.get()
-            if not self._try_to_write(line):
+            item = self._queue.get()
+            if isinstance(item, str) and not self._try_to_write(item):
                 self._failed_writes += 1
             unreported = self.dropped - reported
-            if unreported and self._lines.empty():
+            if unreported and self._queue.empty():
                 report = self._format_report(unreported)
                 if self._try_to_write(report):
                     reported += unreported
-            self._lines.task_done()
+            if isinstance(item, threading.Event):
+                item.set()
 
     def _format_report(self, dropped: int) -> str:
         record = logging.LogRecord(__name__, logging.WARNING, __file__, 0, "log lines dropped", None, None)

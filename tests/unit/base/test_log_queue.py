@@ -5,12 +5,14 @@ from __future__ import annotations
 import fcntl
 import logging
 import os
+import sys
+import threading
 from collections.abc import Iterator
 
 import pytest
 
 from nomad_exporter.base import log_queue
-from tests.support.waiting import eventually
+from tests.support.waiting import PATIENCE, eventually
 
 
 class Pipe:
@@ -69,6 +71,23 @@ def test_flush_does_not_wait_for_a_reader(pipe: Pipe, monkeypatch: pytest.Monkey
     pipe.fill()
 
     pipe.handler.flush()
+
+
+def test_finalizer_can_log_while_its_thread_is_logging(pipe: Pipe, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(log_queue, "MAX_LINES", 10_000)
+
+    def log_with_interruptions() -> None:
+        # The profile function interrupts the thread at every call, as the garbage collector can.
+        sys.setprofile(lambda *_: pipe.log("."))
+        pipe.log("end")
+        sys.setprofile(None)
+
+    thread = threading.Thread(target=log_with_interruptions, daemon=True)
+    thread.start()
+    thread.join(PATIENCE)
+
+    assert not thread.is_alive()
+    assert pipe.read_until("end").startswith(".")
 
 
 def test_line_to_a_closed_pipe_is_dropped(pipe: Pipe) -> None:
