@@ -1,15 +1,17 @@
 """Logging: one line per event on standard error, as logfmt or JSON.
 
-Only this package writes to the log. The messages of libraries and of exceptions are left out, because they can contain
-a token or a text from an agent.
+Only the exporter's own code writes to the log. The messages of libraries and of unexpected exceptions are left out,
+because they can contain a token or a text from an agent.
 """
 
 from __future__ import annotations
 
 import logging
+import sys
 import threading
 import time
 from collections.abc import Hashable, MutableMapping
+from types import TracebackType
 from typing import Any
 
 from nomad_exporter.base import stacks
@@ -70,13 +72,18 @@ _log = get_logger(__name__)
 def set_up_early() -> None:
     """Log errors to standard error as logfmt, for the time before ``set_up`` and for commands that never call it.
 
-    From now on, an exception that ends a thread or that a library catches is logged as an internal error.
+    From now on, an exception is logged as an internal error if it ends a thread, if a finalizer raises it, or if a
+    library catches it. Python would print these exceptions with their messages.
     """
     handler = logging.StreamHandler()
     handler.setFormatter(LogfmtFormatter())
     _use_handler(handler, logging.ERROR)
     logging.getLogger().addHandler(_LibraryErrors(logging.ERROR))
+    sys.excepthook = _log_end_of_main_thread
     threading.excepthook = _log_end_of_thread
+    sys.unraisablehook = _log_error_of_finalizer
+    # If a line cannot be written, Python would print the exception that is being handled, with its message.
+    logging.raiseExceptions = False
 
 
 def set_up(level: str, log_format: str) -> LineQueue:
@@ -101,10 +108,19 @@ def _use_handler(handler: logging.Handler, level: int) -> None:
     logger.setLevel(level)
 
 
+def _log_end_of_main_thread(_: type[BaseException], error: BaseException, __: TracebackType | None) -> None:
+    _log.internal_error(error, during="thread", thread=threading.main_thread().name)
+
+
 def _log_end_of_thread(ended: threading.ExceptHookArgs) -> None:
     if ended.exc_value is not None:
         name = ended.thread.name if ended.thread else ""
         _log.internal_error(ended.exc_value, during="thread", thread=name)
+
+
+def _log_error_of_finalizer(unraisable: sys.UnraisableHookArgs) -> None:
+    if unraisable.exc_value is not None:
+        _log.internal_error(unraisable.exc_value, during="finalizer")
 
 
 class _LibraryErrors(logging.Handler):
@@ -112,6 +128,13 @@ class _LibraryErrors(logging.Handler):
 
     uvicorn, the event loop and apscheduler catch the exceptions of the functions that they call, and only log them.
     """
+
+    def handle(self, record: logging.LogRecord) -> bool:
+        """Emit ``record`` without taking the lock of this handler."""
+        # The garbage collector can log an error of asyncio in a thread that holds another lock of the log. That thread
+        # would wait for this handler's lock, while a thread in ``emit`` waits for the other lock.
+        self.emit(record)
+        return True
 
     def emit(self, record: logging.LogRecord) -> None:
         error = record.exc_info[1] if record.exc_info else None

@@ -7,6 +7,7 @@ import logging
 import re
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from functools import partial
 from types import SimpleNamespace
@@ -16,6 +17,7 @@ import pytest
 
 from nomad_exporter.base import logs
 from nomad_exporter.base.repeats import QUIET_SECONDS
+from tests.support.waiting import PATIENCE
 
 LOG = logs.get_logger("nomad_exporter.some.module")
 
@@ -186,14 +188,52 @@ def error_output(*statements: str) -> str:
     [
         ("t = threading.Thread(target=bug, name='poll'); t.start(); t.join()", "during=thread thread=poll"),
         ("uvloop.run(call_soon())", "during=callback library=asyncio"),
+        ("type('Leaky', (), {'__del__': lambda _: bug()})()", "during=finalizer"),
     ],
-    ids=["thread", "event loop"],
+    ids=["thread", "event loop", "finalizer"],
 )
 def test_uncaught_exception_is_an_internal_error(set_up: str, statement: str, fields: str) -> None:
     (line,) = error_output(set_up, statement).splitlines()
 
     assert f'level=error msg="internal error" {fields} error=KeyError stack="<string>:6 bug < ' in line
     assert "hidden-text" not in line
+
+
+@pytest.mark.slow
+def test_exception_that_ends_the_process_is_an_internal_error() -> None:
+    script = UNCAUGHT + "raise asyncio.CancelledError('hidden-text')"
+
+    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=False)
+
+    (line,) = process.stderr.splitlines()
+    assert 'msg="internal error" during=thread thread=MainThread error=CancelledError' in line
+    assert "hidden-text" not in line
+
+
+@pytest.mark.slow
+def test_line_that_cannot_be_formatted_reveals_no_message() -> None:
+    output = error_output(
+        "try: bug()",
+        "except KeyError: logs.get_logger('nomad_exporter').error('%d', 'no number')",
+    )
+
+    assert "hidden-text" not in output
+
+
+def test_errors_of_libraries_wait_for_no_lock(capfd: pytest.CaptureFixture[str]) -> None:
+    logs.set_up("error", "json")
+    handler = logs._LibraryErrors()
+    record = logging.makeLogRecord({"name": "asyncio", "exc_info": (KeyError, KeyError(), None)})
+    thread = threading.Thread(target=handler.handle, args=(record,), daemon=True)
+
+    handler.acquire()
+    thread.start()
+    thread.join(PATIENCE)
+    is_blocked = thread.is_alive()
+    handler.release()
+
+    assert not is_blocked
+    assert json.loads(logged(capfd))["library"] == "asyncio"
 
 
 @pytest.mark.slow
