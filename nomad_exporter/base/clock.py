@@ -1,4 +1,4 @@
-"""Instants, and the clock that returns them.
+"""Instants, the clock that returns them, and the offsets that spread repeating work over time.
 
 Code that judges or reports a time takes a ``Clock`` or an ``Instant`` as an argument, so that tests can set the time.
 Code that only waits or limits a rate, such as a socket with a deadline, reads ``time.monotonic`` directly.

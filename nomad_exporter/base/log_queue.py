@@ -29,7 +29,7 @@ class LineQueue(logging.Handler):
         # then, but SimpleQueue is reentrant.
         # An event in the queue is set when all lines before the event are written.
         self._queue: SimpleQueue[str | threading.Event] = SimpleQueue()
-        # Two counters, so that no further lock is needed.
+        # A single counter of dropped lines would need a lock of its own, because the writing thread changes it, too.
         self._overflowed = 0  # Changed under the lock of the handler.
         self._failed_writes = 0  # Changed by the writing thread.
         threading.Thread(target=self._write_forever, name="log", daemon=True).start()

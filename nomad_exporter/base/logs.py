@@ -39,8 +39,8 @@ class Logger(logging.LoggerAdapter[logging.Logger]):
     def internal_error(self, error: BaseException, during: str, **fields: Any) -> None:
         """Log an exception that only a bug can cause, with its type and its stack but never with its message.
 
-        ``during`` names the work that failed, such as "poll". Exceptions of one origin are logged at a limited rate.
-        The next line for that origin has the number of suppressed repeats.
+        ``during`` names the work that failed, such as "poll". Exceptions of the same type and from the same place
+        are logged at a limited rate. The next such line has the number of suppressed repeats.
         """
         suppressed = _internal_errors.admit(_origin(error), time.monotonic())
         if suppressed is None:
@@ -55,7 +55,7 @@ class Logger(logging.LoggerAdapter[logging.Logger]):
 def _origin(error: BaseException) -> Hashable:
     """Return what the repeats of an error have in common: the type, and the innermost frame in the exporter's code."""
     frames = stacks.list_frames(error)
-    # Different bugs can end in the same function of a library, so the frames of libraries come second.
+    # Different bugs can end in the same function of a library, so a library's frame is only the fallback.
     candidates = [frame for frame in frames if frame.is_in_exporter] or frames
     innermost = candidates[0] if candidates else None
     return type(error).__name__, innermost
@@ -87,7 +87,7 @@ def set_up_early() -> None:
 
 
 def set_up(level: str, log_format: str) -> LineQueue:
-    """Log this package's records of ``level`` and above to standard error, and return the queue of the lines.
+    """Log the exporter's records of ``level`` and above to standard error, and return the queue of the lines.
 
     ``level`` is one of ``LEVELS``, and ``log_format`` is one of ``FORMATS``. A second call replaces the first.
     """
@@ -101,7 +101,7 @@ def set_up(level: str, log_format: str) -> LineQueue:
 
 
 def _use_handler(handler: logging.Handler, level: int) -> None:
-    """Send this package's records of ``level`` and above to ``handler``, and to no other handler."""
+    """Send the exporter's records of ``level`` and above to ``handler``, and to no other handler."""
     logger = logging.getLogger("nomad_exporter")
     logger.handlers = [handler]
     logger.propagate = False

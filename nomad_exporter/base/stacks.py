@@ -25,7 +25,7 @@ class Frame(NamedTuple):
     """A place in the source code."""
 
     file: str
-    """The path from the top of its package on, such as ``nomad_exporter/base/logs.py``."""
+    """The path of the file, beginning with its top-level package, such as ``nomad_exporter/base/logs.py``."""
     line: int
     function: str
 

@@ -18,19 +18,21 @@ from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timeta
 from nomad_exporter.schedule.workers import Workers
 
 MIN_BEAT_SECONDS = 0.03
-"""The minimum time between two beats. Polls that become due in between start together at the second beat."""
+"""The minimum time between two beats. Polls that become due sooner wait for the next beat, and start together."""
 
 _BEAT = "beat"
 """The name of the beat in the scheduler."""
 
 _TOLERANCE_SECONDS = 0.001
-"""A beat is not moved forward by less than this, which may be only a rounding error."""
+"""The minimum time by which a beat is made earlier. A smaller difference may be only a rounding error."""
 
 _log = logs.get_logger(__name__)
 
 
 class Schedule:
     """Runs every poll when it is due, but never while its previous run goes on. Safe for threads.
+
+    A poll that is changed, or removed and added again, does not wait for the run of the old poll.
 
     It calls:
 
@@ -63,7 +65,8 @@ class Schedule:
         self._lock = threading.Lock()
         self._timetable = timetable
         self._next_beat = 0.0
-        self._started_polls_due = math.inf  # When the first of the polls that the last beat started is due again.
+        # The earliest time at which a poll that the last beat has started is due again.
+        self._started_polls_due = math.inf
 
     def start(self) -> None:
         """Start running the polls and the chores."""
@@ -110,7 +113,7 @@ class Schedule:
         self._scheduler.repeat(name, request, first=plan(), plan=plan)
 
     def hasten_chore(self, name: str, seconds: float) -> None:
-        """Request the chore ``name`` in ``seconds`` unless it is due earlier. Its interval then counts from there."""
+        """Request the chore ``name`` in ``seconds`` unless it is due earlier. Later requests follow at its interval."""
         self._scheduler.advance(name, self._clock() + seconds)
 
     def stop(self) -> None:
@@ -144,12 +147,12 @@ class Schedule:
         with self._lock:
             due = min(self._timetable.next_due(), self._started_polls_due)
             wait = max(due - now.monotonic, MIN_BEAT_SECONDS)
-            wait = min(wait, scheduler.MAX_REST_SECONDS)
+            wait = min(wait, scheduler.MAX_SLEEP_SECONDS)
             self._next_beat = now.monotonic + wait
         return now + wait
 
     def _advance_beat(self, now: Instant) -> None:
-        """Move the next beat forward if a poll is due before it."""
+        """Make the next beat earlier if a poll is due before that beat."""
         with self._lock:
             wait = max(self._timetable.next_due() - now.monotonic, MIN_BEAT_SECONDS)
             if now.monotonic + wait + _TOLERANCE_SECONDS >= self._next_beat:

@@ -14,7 +14,7 @@ from apscheduler.triggers.base import BaseTrigger
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 
-MAX_REST_SECONDS = 5.0
+MAX_SLEEP_SECONDS = 5.0
 """The longest time that the scheduler sleeps. It notices a step of the wall clock only when it wakes."""
 
 STEP_SECONDS = 1.0
@@ -63,7 +63,7 @@ class Scheduler(BackgroundScheduler):  # type: ignore[misc]  # apscheduler has n
         self.add_job(function, _Trigger(plan), id=name, next_run_time=_to_datetime(first))
 
     def advance(self, name: str, to: Instant) -> None:
-        """Move the next run of the job ``name`` forward to ``to``. Do nothing if the job is due earlier or unknown."""
+        """Run the job ``name`` at ``to`` instead of later. Do nothing if the job is due earlier or is unknown."""
         job = self.get_job(name)
         run_time = _to_datetime(to)
         if job and run_time < job.next_run_time:
@@ -76,10 +76,10 @@ class Scheduler(BackgroundScheduler):  # type: ignore[misc]  # apscheduler has n
         This overrides a private method, which apscheduler calls whenever it wakes.
         """
         self._handle_clock_step()
-        rest: float | None = super()._process_jobs()
-        if rest is None:
-            return MAX_REST_SECONDS
-        return min(rest, MAX_REST_SECONDS)
+        sleep_seconds: float | None = super()._process_jobs()
+        if sleep_seconds is None:
+            return MAX_SLEEP_SECONDS
+        return min(sleep_seconds, MAX_SLEEP_SECONDS)
 
     def _handle_clock_step(self) -> None:
         """Make every job due if the wall clock has stepped since the scheduler last woke."""

@@ -31,10 +31,10 @@ RESERVE = 128
 """The part of the capacity that is kept free for polls that are not in backoff."""
 
 RAMP_PER_SECOND = 400
-"""How many new polls start per second. An agent has one poll for each of its sources."""
+"""How many new polls start per second, so that a start or a reload does not poll all agents at once."""
 
 RECHECK_SECONDS = 1.0
-"""The first delay before a poll that was not wanted is checked again. The delay doubles up to the poll's interval."""
+"""The first delay before ``is_wanted`` is called again after it returned False. It doubles up to the interval."""
 
 _MAX_DOUBLINGS = 16
 """Keeps the power of two small for a poll that has hung for days."""

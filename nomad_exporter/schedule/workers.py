@@ -60,7 +60,8 @@ class Workers:
     def waiting(self) -> Iterator[None]:
         """Give the slot to other calls while the block waits for an agent, or computes for long.
 
-        Inside such a block, another block changes nothing.
+        A long computation then shares the interpreter with the other calls instead of holding them up. Blocks may be
+        nested. The thread takes the slot again at the end of the outermost block.
         """
         thread_id = threading.get_ident()
         if thread_id in self._without_slot:

@@ -1,6 +1,6 @@
 """Accepts the connections of clients, and performs their TLS handshakes.
 
-The server of the event loop is not used, for two reasons. It would keep its first TLS context after a reload. And it
+``loop.create_server`` is not used, for two reasons. It would keep its first TLS context after a reload. And it
 would count a connection only after its handshake, so clients could use up all open files with unfinished handshakes.
 """
 

@@ -56,7 +56,7 @@ class Guard:
         self._get_config = get_config
         self._clock = clock
         self._passwords = Passwords()
-        self._next_slot = -math.inf
+        self._next_permit_at = -math.inf
 
     def protect(self, respond: Respond) -> Respond:
         """Wrap ``respond``, so that it receives only the allowed requests."""
@@ -74,22 +74,22 @@ class Guard:
 
     async def _find_refusal(self, config: WebConfig, request: Request) -> Response | None:
         """Return the response that refuses ``request``, or None if the request is allowed."""
-        if config.rate_limit and not self._try_to_take_slot(config.rate_limit):
+        if config.rate_limit and not self._try_to_take_permit(config.rate_limit):
             return text(429, "too many requests", {"Retry-After": str(math.ceil(config.rate_limit.interval))})
         if config.users and not await self._is_authenticated(config.users, request):
             return text(401, "user and password required", {"WWW-Authenticate": 'Basic realm="nomad-exporter"'})
         return None
 
-    def _try_to_take_slot(self, limit: RateLimit) -> bool:
+    def _try_to_take_permit(self, limit: RateLimit) -> bool:
         """Count a request against the rate limit. Return False, and count nothing, if the limit is reached."""
-        # Time is divided into slots of one interval, and each request takes the oldest unused slot that has begun.
-        # Unused slots expire, except for the newest ones, which allow a burst.
+        # One permit is issued in each interval, and each request takes the oldest unused permit.
+        # Unused permits expire, except for the newest ``burst`` permits.
         now = self._clock()
         oldest_unexpired = now - limit.interval * (limit.burst - 1)
-        slot = max(self._next_slot, oldest_unexpired)
-        if slot > now:
+        issued_at = max(self._next_permit_at, oldest_unexpired)
+        if issued_at > now:
             return False
-        self._next_slot = slot + limit.interval
+        self._next_permit_at = issued_at + limit.interval
         return True
 
     async def _is_authenticated(self, users: Mapping[str, str], request: Request) -> bool:

@@ -17,7 +17,7 @@ from nomad_exporter.server.tasks import start_task
 CLIENT_LEFT = 499
 """The status under which a request is counted if its client left before the response, as in nginx."""
 
-ROUNDS = 5
+_ROUNDS_TO_NOTICE_CLOSE = 5
 """How many rounds the event loop needs to notice a closed connection and to drop the call of its request."""
 
 T = TypeVar("T")
@@ -55,8 +55,8 @@ class Lane(Generic[T]):
     async def run(self, request: Request, key: Hashable, function: Callable[[], T], turn: Hashable = None) -> T:
         """Return the result of ``function``, or of a pending call with the same ``key``.
 
-        A client has a separate queue for each value of ``turn``. Raise ClientLeft if the client of ``request`` closes
-        its connection first.
+        ``turn`` divides the calls of one client into groups. Each group has its own queue, and so its own turn.
+        Raise ClientLeft if the client of ``request`` closes its connection first.
         """
         call = self._pending.get(key)
         if call is None:
@@ -94,8 +94,9 @@ class Lane(Generic[T]):
 
     async def _take_next(self) -> _Call[T] | None:
         """Remove and return the oldest call of the queue whose turn it is. Return None if no call is pending."""
-        # The previous call has slowed the event loop down. Let the loop first notice which clients have left.
-        for _ in range(ROUNDS):
+        # The previous call has competed with the event loop for the interpreter lock, so the loop may be behind.
+        # Let the loop first notice which clients have left.
+        for _ in range(_ROUNDS_TO_NOTICE_CLOSE):
             await asyncio.sleep(0)
         while self._queues:
             owner = next(iter(self._queues))

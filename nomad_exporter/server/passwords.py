@@ -62,7 +62,7 @@ class Passwords:
         """
         digest = hashlib.blake2b(key=self._digest_key)
         for part in (user.encode(), hashed.encode(), password):
-            # Without the lengths, a password that begins with a hash could pass for that hash and its password.
+            # The lengths keep the parts apart. Without them, different parts could join to the same bytes.
             digest.update(b"%d:%b" % (len(part), part))
         return digest.digest()
 

@@ -23,7 +23,7 @@ from nomad_exporter.server.http import Response, serialize_last, text
 from nomad_exporter.server.tls import has_allowed_name
 
 MAX_HEAD_BYTES = 64 * 1024
-"""The maximum size of the target and the headers of a request. Prometheus sends less than 1 kB."""
+"""The maximum size of the URL and the headers of a request. Prometheus sends less than 1 kB."""
 
 MAX_HEADERS = 100
 """The maximum number of headers of a request. A browser behind proxies sends about thirty."""
@@ -73,13 +73,13 @@ class _ResponseTransport:
 
 
 class Protocol(HttpToolsProtocol):
-    """One connection of a client. A subclass can change the three limits below."""
+    """One connection of a client. A subclass can override the timeouts and ``max_connections``."""
 
     header_seconds = 10.0
     """How long a client may take to send the head of a request, after it connects or sends the first byte."""
 
     write_seconds = 60.0
-    """How long a client may take to read a response, except for the last 64 KiB."""
+    """How long a client may take to read a response. The last 64 KiB fit into the write buffer, and do not count."""
 
     max_connections = MAX_CONNECTIONS
 
@@ -92,7 +92,7 @@ class Protocol(HttpToolsProtocol):
     _socket: socket.socket
     _has_current_tls: Callable[[], bool]
     _read_timer: asyncio.TimerHandle | None = None
-    """Aborts the connection if a head takes too long, or when the time for lingering is over."""
+    """Aborts the connection if a head takes too long, or ``LINGER_SECONDS`` after input began to be discarded."""
     _write_timer: asyncio.TimerHandle | None = None
     """Aborts the connection if the client reads its response too slowly."""
     _refusal: Response | None = _INVALID
@@ -180,7 +180,7 @@ class Protocol(HttpToolsProtocol):
         super().data_received(data)
 
     def pause_writing(self) -> None:
-        """Start the time for the client to read. If too many responses are unread, drop the oldest."""
+        """Start the write timer. If too many responses are unread, abort the connection that has waited longest."""
         super().pause_writing()
         self._stop_write_timer()
         self._write_timer = self.loop.call_later(self.write_seconds, self.transport.abort)

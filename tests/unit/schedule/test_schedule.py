@@ -197,7 +197,7 @@ def test_added_poll_runs_and_removed_poll_does_not(runner: ScheduleRunner) -> No
 
 
 def test_added_poll_ends_the_rest(runner, monkeypatch):
-    monkeypatch.setattr(scheduler, "MAX_REST_SECONDS", HOUR)
+    monkeypatch.setattr(scheduler, "MAX_SLEEP_SECONDS", HOUR)
     old, new = Calls(), Calls()
     schedule = runner.start(new_poll("s1", HOUR, old))
     assert old.wait_for(1)
