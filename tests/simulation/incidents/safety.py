@@ -94,14 +94,14 @@ class Safety:
             assert not any(page.values("nomad_cluster_state", state="conflicting")), "servers are called conflicting"
 
     def _is_calm(self, page: Page) -> bool:
-        """Return whether the metrics show no fault: all servers answer, reach a leader, vote and are alive in gossip.
+        """Return whether the metrics show all servers as healthy voters that reach a leader and are alive in gossip.
 
-        A fault takes a few polls to show, so a yes in a calm cluster may be outdated. In any other state, the
-        exporter has been warned.
+        A fault shows only at the next poll of health, so a yes in a calm cluster may be outdated. In any other state,
+        the exporter knows of the fault.
         """
         count = self._demo.options.servers
         for name, server in self._servers().items():
-            if page.values("nomad_exporter_poll_failing", agent=name):
+            if page.values("nomad_exporter_poll_failing", agent=name, source="health"):
                 return False
             if page.value("nomad_agent_leader_reachable", agent=name) != 1:
                 return False
