@@ -1,4 +1,4 @@
-"""Play an incident: run its steps, and compare the exporter with their expectations every simulated second."""
+"""Play an incident: run its steps, and compare the exporter with their expectations as simulated time passes."""
 
 from __future__ import annotations
 
@@ -13,6 +13,12 @@ from tests.simulation.incidents.demo import SimulatedDemo
 from tests.simulation.incidents.safety import Safety
 from tests.simulation.limits import OBSERVATION_INTERVAL
 from tests.support.incident_checks import Names, compare_with_check, observe, unmet_parts
+
+FIRST_SECONDS = 3.0
+"""The start of a step, in which the exporter has heard of a fault from some agents, but not yet from all."""
+
+SHORT_INTERVAL = 0.125
+"""The time between two observations in the ``FIRST_SECONDS``. Each poll can change a verdict then."""
 
 
 def play_incident(incident: Incident, folder: Path, seed: int = 1) -> None:
@@ -62,8 +68,9 @@ class _Play:
         awaited = list(step.expectations)
         elapsed = 0.0
         while elapsed < duration:
-            self._demo.pass_time(OBSERVATION_INTERVAL)
-            elapsed += OBSERVATION_INTERVAL
+            interval = SHORT_INTERVAL if elapsed < FIRST_SECONDS else OBSERVATION_INTERVAL
+            self._demo.pass_time(interval)
+            elapsed += interval
             seen = observe(self._demo.get)
             self._safety.check(seen)
             for expectation in list(awaited):
