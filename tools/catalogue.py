@@ -25,6 +25,8 @@ FAMILIES: tuple[Family[Any], ...] = (
 )
 """The families about agents, clusters and discovery, followed by the families of the subjects of regions."""
 
+FAMILY_NAMES = frozenset(family.name for family in FAMILIES)
+
 _NOT_ABOUT_AN_AGENT = (
     *CLUSTERS,
     *DISCOVERY,

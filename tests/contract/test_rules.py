@@ -11,7 +11,6 @@ from itertools import chain
 import pytest
 import yaml
 
-from nomad_exporter.metrics.catalogue import NAMES
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
@@ -31,6 +30,7 @@ from tests.support.rule_tests import (
     interrupted,
     labelled,
 )
+from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, RULES, link_runbooks, load_alerts, load_rules
 
 FIRST, SECOND = "e1:9441", "e2:9441"
@@ -349,7 +349,7 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
     own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
     used = {name for rule in load_rules([RULES]) for name in re.findall(r"\bnomad_\w+", rule["expr"])}
 
-    assert used - {"nomad_cluster", "nomad_region"} <= NAMES | own
+    assert used - {"nomad_cluster", "nomad_region"} <= FAMILY_NAMES | own
 
 
 def test_every_alert_has_its_texts() -> None:

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.metrics.catalogue import NAMES
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.web.routes import ROUTES
+from tools.catalogue import FAMILY_NAMES
 from tools.rules import load_alerts
 
 ROOT = Path(__file__).parent.parent.parent
@@ -59,4 +59,4 @@ def test_patterns_match_existing_metrics() -> None:
 
     assert patterns
     for pattern in patterns:
-        assert any(re.match(pattern.replace("\\{", r"(?:\{|$)"), name) for name in NAMES | own), pattern
+        assert any(re.match(pattern.replace("\\{", r"(?:\{|$)"), name) for name in FAMILY_NAMES | own), pattern
