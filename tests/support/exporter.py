@@ -16,6 +16,7 @@ from typing import Any
 import requests
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import PATIENCE
 
 POLL_ONCE = ("--poll.interval", "24h", "--poll.health-interval", "24h", "--poll.timeout", "1h")
@@ -53,6 +54,14 @@ class Exporter:
             found = self._grown.wait_for(lambda: next(filter(re.compile(pattern).search, self.log), None), PATIENCE)
         assert found, f"no line with {pattern!r} in: {self.log}"
         return found
+
+    def wait_for_start(self) -> str:
+        """Return the line that reports the start. Time in which other processes occupy the cores does not count."""
+        stopwatch = Stopwatch(self.process.pid)
+        with self._grown:
+            while not self.log and stopwatch.seconds() < PATIENCE:
+                self._grown.wait(1.0)
+        return self.wait_for_line("started")
 
     def stop(self, number: signal.Signals = signal.SIGTERM) -> int:
         """Send the signal and return the exit code."""
@@ -94,7 +103,7 @@ def running_as_configured(*arguments: str, env: Mapping[str, str] | None = None)
     reader = threading.Thread(target=exporter.read_log)
     reader.start()
     try:
-        serving = re.search(r"serving\W+([\d.]+:\d+).*scheme\W+(\w+)", exporter.wait_for_line("started"))
+        serving = re.search(r"serving\W+([\d.]+:\d+).*scheme\W+(\w+)", exporter.wait_for_start())
         assert serving
         exporter.url = f"{serving[2]}://{serving[1]}"
         yield exporter
