@@ -11,7 +11,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint c
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test system pythons libraries lint format docs public golden rules dashboards screenshot chart helm
+.PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot chart helm
 .PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
@@ -33,7 +33,14 @@ unit: $(INSTALLED)
 test: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 test: $(INSTALLED)
 	$(PYTEST) -m "not alone" $(ARGS) || [ $$? -eq 5 ]
-	$(BIN)/python -m pytest -m alone $(ARGS) $(if $(findstring --cov,$(ARGS)),--cov-append) || [ $$? -eq 5 ]
+	$(BIN)/python -m pytest -m alone $(ARGS) || [ $$? -eq 5 ]
+
+# All unit tests, with their coverage. The tests marked no_cover follow in a run of their own, because pytest-cov does
+# not stop tracing in parallel workers, which would make these tests three times as slow.
+coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+coverage: $(INSTALLED)
+	$(PYTEST) -m "not no_cover" tests/unit --cov --cov-report=term-missing $(ARGS)
+	$(PYTEST) -m no_cover tests/unit $(ARGS)
 
 # The whole demo, and real parts such as Prometheus; a test skips if its part is not installed.
 system:
