@@ -57,7 +57,7 @@ class Fleet:
 
     def scheduled_polls(self) -> list[ScheduledPoll]:
         """Return the polls of all agents, in the order in which they first run."""
-        # Health of all agents comes first, so that the other polls find an open connection.
+        # The health polls of all agents come first, so that the other polls can reuse their connections.
         by_source = zip(*self._polls.values(), strict=True)
         return list(chain.from_iterable(by_source))
 
@@ -79,7 +79,8 @@ class Fleet:
             for group, interval in _intervals(source, poll).items()
         ]
 
-    # A reload replaces the poller, but keeps the scheduled polls of unchanged agents. So they call it indirectly.
+    # A reload replaces the poller, but keeps the scheduled polls of unchanged agents. The scheduled polls therefore
+    # call these two methods, which always use the current poller.
 
     def _poll(self, agent: Agent, source: Source[Any], lateness: float) -> PollOutcome:
         return self._poller.poll(agent, source, lateness)

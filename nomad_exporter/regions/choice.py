@@ -31,7 +31,7 @@ def servers_to_ask(servers: Sequence[Snapshot], source: Source[Any]) -> list[Sna
 
 
 def _of_largest_cluster(servers: Sequence[Snapshot]) -> list[Snapshot]:
-    """Return the responding servers, except those of a cluster that fewer of them belong to than to another cluster.
+    """Return the responding servers of the cluster that has the most responding servers. A tie keeps them all.
 
     A listed address may lead to a healthy server of another cluster, whose region has the same name.
     """

@@ -29,7 +29,7 @@ class Subject(Generic[A, M]):
     max_age: float
     """How long an answer is shown if no server gives a newer answer."""
     metrics: M
-    """The metric families that an answer fills. The store passes them on to its ``render`` function."""
+    """The metric families that an answer fills. Only the ``render`` function of the store reads this field."""
     annotate: Callable[[RegionKey, A], A] = _unchanged
     """Adds to an answer what only the exporter knows, such as the names that discovery has given to nodes.
 
