@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.first_polls import FirstPolls
 from nomad_exporter.agents.servers import ServerIndex
-from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey, RegionKey
@@ -56,10 +56,14 @@ class Store(Generic[R]):
         """The names that agents of several clusters have."""
         self.replace(agents)
 
-    def record(self, agent: Agent, reading: Reading[Any]) -> tuple[Change, ...]:
+    def record(self, agent: Agent, reading: Reading[Any], *, use_former_leader: bool = False) -> tuple[Change, ...]:
         """Record a reading, and return the changes that it caused.
 
         Discard the reading if a reload has removed or changed the agent, if its source is disabled, or after ``stop``.
+
+        A follower's log is compared with the log of the leader that its answer names. If that leader is not known yet,
+        a later poll makes the comparison. If no later poll may come, set ``use_former_leader`` to compare the follower
+        with the leader that it named before.
         """
         with self._lock:
             entry = self._entries.get(agent.key)
@@ -67,7 +71,9 @@ class Store(Generic[R]):
                 return ()
             if self._is_stopped or not self._is_enabled(reading.source):
                 return ()
-            snapshot, changes = apply(entry.snapshot, reading, self._committed_index(agent, reading))
+            former_leadership = entry.snapshot.leadership if use_former_leader else None
+            committed_index = self._committed_index(agent, reading, former_leadership)
+            snapshot, changes = apply(entry.snapshot, reading, committed_index)
             self._put(snapshot, reading.source, entry)
             if snapshot.is_polled and not entry.snapshot.is_polled:
                 self._first_polls.record(agent)
@@ -76,12 +82,17 @@ class Store(Generic[R]):
     def _is_enabled(self, source: Source[Any]) -> bool:
         return self._enabled_sources is None or source in self._enabled_sources
 
-    def _committed_index(self, agent: Agent, reading: Reading[Any]) -> Number | None:
+    def _committed_index(
+        self, agent: Agent, reading: Reading[Any], former_leadership: Leadership | None
+    ) -> Number | None:
         """Return the index that a follower must have stored by this poll. Return None if its leader is not known."""
         answer = reading.outcome
         if not isinstance(answer, AgentSelf) or answer.is_leader:
             return None
         leader = self._servers.find_leader((agent.cluster, answer.leader_address))
+        if leader is None and former_leadership:
+            # What a leader has committed stays committed, whoever leads next.
+            leader = self._servers.find_leader(former_leadership)
         if leader is None:
             return None
         return leader.committed_before(reading.began, answer)

@@ -105,7 +105,7 @@ class Collector:
         agents = [agent for agent in readings if source in readings[agent]]
         agents.sort(key=lambda agent: (agent in leaders, readings[agent][source].began.monotonic))
         for agent in agents:
-            self._store.record(agent, readings[agent][source])
+            self._store.record(agent, readings[agent][source], use_former_leader=True)
 
     def identify_agents_without_health(self, deadline: Instant) -> None:
         """Poll ``/v1/agent/self`` of each agent whose health endpoint responded with 404.

@@ -234,6 +234,18 @@ def test_no_server_may_be_stopped_if_a_lagging_follower_names_another_leader(
     assert report.state is CheckState.CRITICAL
 
 
+@pytest.mark.parametrize("new_leader", [2, None])
+@pytest.mark.parametrize(("stored", "reason"), [(2, VerdictReason.RAFT_APPLY_LAG), (8, VerdictReason.OK)])
+def test_follower_that_names_another_leader_is_ready_only_with_the_entries_of_its_former_leader(
+    cluster: Cluster, new_leader: int | None, stored: int, reason: VerdictReason
+) -> None:
+    report = cluster.check(
+        "ready", "s3", s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2), answer(3, stored, leader=new_leader)]
+    )
+
+    assert report.verdict.reason is reason
+
+
 # The leader of a server that is checked alone.
 
 
