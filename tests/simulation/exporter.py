@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from functools import partial
-from typing import Any, cast
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
@@ -15,7 +14,7 @@ from nomad_sim.model.agents import Agent
 from tests.simulation.configuration import Configuration, load
 from tests.simulation.datacenter import Datacenter, Process, process_of
 from tests.simulation.loop import Loop
-from tests.simulation.schedule import SimulatedChore, SimulatedSchedule, SimulatedWorkers
+from tests.simulation.runtime import runtime_on
 from tests.simulation.transport import Answer, SimulatedTransport
 from tests.support.pages import get
 
@@ -77,14 +76,8 @@ def simulated_runtime(
     on_answer: Callable[[Answer], None] = lambda _: None,
 ) -> Runtime:
     """Return the parts with which an exporter runs on ``loop``. The callbacks go to each ``SimulatedTransport``."""
-    # The parts have the methods of the real ones, but do not inherit from them.
-    return cast(Any, Runtime)(
-        clock=loop.clock,
-        transport=partial(SimulatedTransport, loop=loop, datacenter=datacenter, on_token=on_token, on_answer=on_answer),
-        schedule=partial(SimulatedSchedule, loop, datacenter.history.chance),
-        workers=SimulatedWorkers,
-        chore=partial(SimulatedChore, loop),
-    )
+    transport = partial(SimulatedTransport, loop=loop, datacenter=datacenter, on_token=on_token, on_answer=on_answer)
+    return runtime_on(loop, transport, datacenter.history.chance)
 
 
 def respond(exporter: Exporter, loop: Loop, target: str) -> Response:

@@ -7,11 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
-from typing import Any, cast
+from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
-from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.base import durations
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.nomad.agent import Agent
@@ -20,7 +18,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
 from nomad_exporter.server.http import Response
 from tests.simulation.loop import Loop
-from tests.simulation.schedule import SimulatedChore, SimulatedSchedule, SimulatedWorkers
+from tests.simulation.runtime import runtime_on
 from tests.support.answers import agent
 from tests.support.pages import get, handle
 from tests.support.recordings import Situation
@@ -52,14 +50,7 @@ class SimulatedExporter:
         """Every transport that the exporter has made."""
         self.loop = Loop(START, lambda _: None)
         self._settings = settings(**changed_settings)
-        # The parts have the methods of the real ones, but do not inherit from them.
-        runtime = cast(Any, Runtime)(
-            clock=self.loop.clock,
-            transport=self._new_transport,
-            schedule=partial(SimulatedSchedule, self.loop, 0),
-            workers=SimulatedWorkers,
-            chore=partial(SimulatedChore, self.loop),
-        )
+        runtime = runtime_on(self.loop, self._new_transport)
         self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
         self._exporter.start()
 
