@@ -18,8 +18,6 @@ from statistics import median
 
 import trustme
 
-from tests.support.exporter import running
-from tests.support.waiting import eventually
 from tools.bench import fleet, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
@@ -41,20 +39,19 @@ Table = Mapping[str, Sequence[Figures]]
 """The figures of each repeat, by what was measured."""
 
 
-def measure_pages(repeats: int, folder: Path) -> Table:
-    """Measure the pages about one server, beside the references."""
+def measure_pages(repeats: int, folder: Path, other: Path | None) -> Table:
+    """Measure the pages about one server, beside the references and the ``other`` build, if there is one."""
     programs = {
         "bare server": serving.bare_server,
         "prometheus_client": serving.prometheus_client,
         **({"nginx": serving.nginx} if _has("nginx") else {}),
     }
     with fleet.running(SERVER) as port, ExitStack() as stack:
-        with fleet.on_core(0):
-            exporter = stack.enter_context(running("--nomad.address", f"http://127.0.0.1:{port}"))
-        eventually(lambda: exporter.get("/-/ready").ok)
-        eventually(lambda: "nomad_cluster_nodes" in exporter.get("/metrics").text)
+        exporter = stack.enter_context(serving.ready_exporter(port))
         serving.save_pages(exporter, folder)
         urls = {name: stack.enter_context(program(exporter, folder)) for name, program in programs.items()}
+        if other:
+            urls[serving.OTHER_BUILD] = stack.enter_context(serving.ready_exporter(port, other)).url
         pages = {page: partial(serving.measure_page, exporter, urls, page, PAGE_SECONDS) for page in serving.PAGES}
         return repeat(pages, repeats)
 
@@ -70,7 +67,7 @@ def measure_agents(repeats: int, other: Path | None) -> Table:
 def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path, other: Path | None) -> Table:
     """Measure fleets of clients, as they are listed, hang, are polled less often or discovered, and requests alone.
 
-    The discovered fleets are also measured with the ``other`` build, if there is one.
+    If there is an ``other`` build, each fleet is measured with that build directly afterwards.
     """
     ca, certificate = _certificates(folder)
     with fleet.running(CLIENT) as port, fleet.running(CLIENT, certificate) as tls_port:
@@ -83,11 +80,16 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
         for name, churn in {"discovered": 0, "discovered, 4 replaced each second": 20}.items():
             measure = partial(measure_discovered, SERVER, port, max(sizes), churn, folder, seconds)
             fleets[f"{max(sizes):,}, {name}"] = measure
-            if other:
-                fleets[f"{max(sizes):,}, {name}, other build"] = partial(measure, build=other)
         over_tls = fleet.write_config(folder, tls_port, TLS_CLIENTS, ca=ca)
         fleets[f"{TLS_CLIENTS:,}, over TLS"] = partial(measure_fleet, over_tls, seconds)
-        return repeat({**fleets, "requests alone": partial(measure_requests, port)}, repeats)
+
+        measurements = {}
+        for name, measure in fleets.items():
+            measurements[name] = measure
+            if other:
+                measurements[f"{name}, {serving.OTHER_BUILD}"] = partial(measure, build=other)
+        measurements["requests alone"] = partial(measure_requests, port)
+        return repeat(measurements, repeats)
 
 
 def _certificates(folder: Path) -> tuple[Path, Path]:
@@ -163,7 +165,7 @@ def main() -> None:
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        tables = {"Response": measure_pages(arguments.repeats, folder)} if _has("wrk") else {}
+        tables = {"Response": measure_pages(arguments.repeats, folder, arguments.other)} if _has("wrk") else {}
         tables["One agent"] = measure_agents(arguments.repeats, arguments.other)
         tables["Clients"] = measure_polls(
             arguments.clients, arguments.repeats, arguments.seconds, folder, arguments.other

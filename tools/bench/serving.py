@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,10 +18,10 @@ from prometheus_client import start_http_server
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support.agents import free_port
-from tests.support.exporter import Exporter
+from tests.support.exporter import Exporter, running
 from tests.support.waiting import eventually
 from tools.bench.fleet import on_core
-from tools.bench.polling import Figures
+from tools.bench.polling import Figures, variables_of_build
 from tools.soak import vitals
 
 PAGES = {
@@ -32,6 +32,9 @@ PAGES = {
     "/v1/agent/health": ("/v1/agent/health", "identity"),
 }
 """The measured responses: the path, and the encoding that the client accepts."""
+
+OTHER_BUILD = "other build"
+"""The name of the reference that is another checkout of the exporter."""
 
 _NGINX = """
 user root; daemon off; pid nginx.pid; error_log stderr emerg; worker_processes 1; events {}
@@ -47,8 +50,12 @@ def measure_page(exporter: Exporter, references: Mapping[str, str], page: str, s
     cpu = vitals(exporter.process.pid).cpu - before
     figures = {"CPU µs/request": 1e6 * cpu / (rate * seconds), "p99 ms": p99, "requests/s": rate}
     for name, url in references.items():
-        if name != "prometheus_client" or path == "/metrics":
-            figures[f"of {name}"] = rate / _load(f"{url}/{list(PAGES).index(page)}", encoding, seconds)[0]
+        if name == "prometheus_client" and path != "/metrics":
+            continue
+        # The other references serve the saved pages, whose names are their numbers.
+        reference_path = path if name == OTHER_BUILD else f"/{list(PAGES).index(page)}"
+        reference_rate, _ = _load(url + reference_path, encoding, seconds)
+        figures[f"of {name}"] = rate / reference_rate
     return figures
 
 
@@ -68,6 +75,18 @@ def save_pages(exporter: Exporter, folder: Path) -> None:
     for number, (path, encoding) in enumerate(PAGES.values()):
         response = requests.get(exporter.url + path, headers={"Accept-Encoding": encoding}, stream=True, timeout=60)
         (folder / "pages" / str(number)).write_bytes(response.raw.read())
+
+
+@contextmanager
+def ready_exporter(port: int, build: Path | None = None) -> Iterator[Exporter]:
+    """Run an exporter for the server at ``port`` within the block, which begins when all sources have been polled."""
+    address = f"http://127.0.0.1:{port}"
+    with ExitStack() as stack:
+        with on_core(0):
+            exporter = stack.enter_context(running("--nomad.address", address, env=variables_of_build(build)))
+        eventually(lambda: exporter.get("/-/ready").ok)
+        eventually(lambda: "nomad_cluster_nodes" in exporter.get("/metrics").text)
+        yield exporter
 
 
 @contextmanager
