@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -50,7 +51,7 @@ GROUPS: Mapping[str, Group] = {
     "regions": (("--regions", "2"), ("job-does-not-fit", "task-crashes", "region-lost")),
     "versions": ((), ("version-skew",)),
 }
-"""Flags of a demo, and the incidents that it plays one after the other. All demos run at the same time."""
+"""Flags of a demo, and the incidents that it plays one after the other."""
 
 SELECTED = share(GROUPS)
 
@@ -116,7 +117,8 @@ Groups = Mapping[str, "Future[Mapping[str, Sequence[Labels]]]"]
 @pytest.fixture(scope="module")
 def groups() -> Iterator[Groups]:
     require_tool("prometheus")
-    with ThreadPoolExecutor(len(SELECTED)) as executor:
+    # One demo for each core. A demo without CPU time misses its own heartbeats, which raises other alerts.
+    with ThreadPoolExecutor(os.cpu_count()) as executor:
         yield {name: executor.submit(play_group, *GROUPS[name]) for name in SELECTED}
 
 
