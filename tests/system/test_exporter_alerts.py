@@ -180,7 +180,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 def prometheus(pair: Pair, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     rules = speed_up(production_rules(), SPEED)
     with scraping([exporter.url for exporter in pair.exporters], tmp_path_factory.mktemp("rules"), rules) as started:
-        eventually(lambda: started.query("nomad:cluster_has_leader:best == 1"))
+        eventually(lambda: started.query("nomad:cluster_has_leader:best == 1"), PATIENCE)
         yield started
 
 
