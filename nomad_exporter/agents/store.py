@@ -62,8 +62,8 @@ class Store(Generic[R]):
         Discard the reading if a reload has removed or changed the agent, if its source is disabled, or after ``stop``.
 
         A follower's log is compared with the log of the leader that its answer names. If that leader is not known yet,
-        a later poll makes the comparison. If no later poll may come, set ``use_former_leader`` to compare the follower
-        with the leader that it named before.
+        a later poll makes the comparison. A caller that cannot wait for a later poll sets ``use_former_leader``. The
+        follower is then compared with the leader that its previous answer named.
         """
         with self._lock:
             entry = self._entries.get(agent.key)

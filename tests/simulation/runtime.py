@@ -12,7 +12,10 @@ from tests.simulation.schedule import SimulatedChore, SimulatedSchedule, Simulat
 
 
 def runtime_on(loop: Loop, transport: Callable[..., object], chance: int = 0) -> Runtime:
-    """Return a runtime whose clock, schedule and chores use ``loop``. ``chance`` goes to the ``SimulatedSchedule``."""
+    """Return a runtime whose clock, schedule and chores use ``loop``.
+
+    ``chance`` is the seed that decides the order of the polls.
+    """
     # The parts have the methods of the real ones, but do not inherit from them.
     return cast(Any, Runtime)(
         clock=loop.clock,

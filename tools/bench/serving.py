@@ -52,7 +52,7 @@ def measure_page(exporter: Exporter, references: Mapping[str, str], page: str, s
     for name, url in references.items():
         if name == "prometheus_client" and path != "/metrics":
             continue
-        # The other references serve the saved pages, whose names are their numbers.
+        # Only the other build has the real paths. The remaining references serve the saved responses at /0, /1, ...
         reference_path = path if name == OTHER_BUILD else f"/{list(PAGES).index(page)}"
         reference_rate, _ = _load(url + reference_path, encoding, seconds)
         figures[f"of {name}"] = rate / reference_rate
@@ -79,7 +79,10 @@ def save_pages(exporter: Exporter, folder: Path) -> None:
 
 @contextmanager
 def ready_exporter(port: int, build: Path | None = None) -> Iterator[Exporter]:
-    """Run an exporter for the server at ``port`` within the block, which begins when all sources have been polled."""
+    """Run an exporter for the server at ``port`` within the block.
+
+    The block begins when the exporter is ready and has read the list of nodes.
+    """
     address = f"http://127.0.0.1:{port}"
     with ExitStack() as stack:
         with on_core(0):
