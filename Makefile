@@ -6,7 +6,8 @@ BIN := $(VENV)/bin
 INSTALLED := $(VENV)/installed
 RUNNABLE := $(VENV)/runnable
 LINTERS := $(VENV)/linters
-INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
+# Without --no-compile, pip also compiles thousands of modules that are never imported.
+INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile --constraint constraints.txt --editable
 
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
@@ -47,8 +48,8 @@ system:
 	@$(MAKE) --no-print-directory test ARGS="tests/system $(ARGS)"
 
 # The quick tests on every other supported Python of this machine, each in an environment of its own.
-pythons: $(INSTALLED)
-	@set -e; for python in $$($(BIN)/python -m tools.pythons); do \
+pythons:
+	@set -e; pythons=$$($(PYTHON) -m tools.pythons); for python in $$pythons; do \
 		$(MAKE) --no-print-directory unit PYTHON=$$python VENV=$(VENV)/$${python##*/}; \
 	done
 

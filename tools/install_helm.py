@@ -61,7 +61,7 @@ def install_schemas() -> None:
     """Write the schemas of the Prometheus operator's custom resources."""
     # The package has a plugin for pytest, which must not take part in the project's tests.
     with tempfile.TemporaryDirectory() as folder:
-        _pip("install", "--constraint", "constraints.txt", "--target", folder, MODELS)
+        _pip("install", "--no-compile", "--constraint", "constraints.txt", "--target", folder, MODELS)
         environment = {**os.environ, "PYTHONPATH": folder}
         with SCHEMAS.open("wb") as file:
             subprocess.run([sys.executable, "-c", _PRINT_SCHEMAS], env=environment, stdout=file, check=True)  # noqa: S603  # fixed arguments
