@@ -52,6 +52,10 @@ class Prometheus:
         """Return the labels of the alerts that are firing."""
         return [alert["labels"] for alert in self.get("alerts")["alerts"] if alert["state"] == "firing"]
 
+    def active(self) -> list[Mapping[str, str]]:
+        """Return the labels of the alerts that are pending or firing."""
+        return [alert["labels"] for alert in self.get("alerts")["alerts"]]
+
     def scrapes(self) -> list[dict[float, bool]]:
         """Return for each target whether each of its scrapes succeeded, by the Unix time of the scrape."""
         targets = self.get("query", query="up[1h]")["result"]

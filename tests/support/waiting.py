@@ -9,20 +9,26 @@ from collections.abc import Callable
 PATIENCE = 20.0
 """The maximum seconds that a test waits for something that normally takes a fraction of a second."""
 
+INTERVAL = 0.02
+"""The seconds between two checks of a condition."""
 
-def eventually(condition: Callable[[], object], patience: float = PATIENCE) -> None:
+LONG_INTERVAL = 0.2
+"""The seconds between two checks of a lasting state of other processes, which need CPU time to answer each check."""
+
+
+def eventually(condition: Callable[[], object], patience: float = PATIENCE, interval: float = INTERVAL) -> None:
     """Return as soon as ``condition`` is true; fail after ``patience`` seconds."""
     deadline = time.monotonic() + patience
     pause = threading.Event()
     while not condition():
         assert time.monotonic() < deadline, f"condition not met within {patience:g}s"
-        pause.wait(0.02)
+        pause.wait(interval)
 
 
-def eventually_equal(actual, expected, patience=PATIENCE):
+def eventually_equal(actual, expected, patience=PATIENCE, interval=INTERVAL):
     """Return as soon as ``actual()`` equals ``expected``; fail with the difference after ``patience`` seconds."""
     try:
-        eventually(lambda: actual() == expected, patience)
+        eventually(lambda: actual() == expected, patience, interval)
     except AssertionError:
         last = actual()
         assert last == expected, f"{last} != {expected}"

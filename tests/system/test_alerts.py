@@ -17,7 +17,7 @@ from tests.support.demo import Demo, running_demo
 from tests.support.profiles import share
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
-from tests.support.waiting import eventually
+from tests.support.waiting import LONG_INTERVAL, eventually
 from tests.system.test_exporter_alerts import EXPORTER_ALERTS
 from tools.rules import load_alerts
 
@@ -27,7 +27,7 @@ PACE = "5"
 """The pace of the demos; their alerts are a hundred times as fast as in production."""
 
 LONGEST = 400.0
-"""The maximum seconds until an alert fires: that about different versions takes 144, others up to 25."""
+"""The maximum seconds until an alert fires; the slowest takes 25 on an idle machine."""
 
 Group = tuple[tuple[str, ...], tuple[str, ...]]
 
@@ -49,11 +49,13 @@ GROUPS: Mapping[str, Group] = {
         ),
     ),
     "regions": (("--regions", "2"), ("job-does-not-fit", "task-crashes", "region-lost")),
-    "versions": ((), ("version-skew",)),
 }
 """Flags of a demo, and the incidents that it plays one after the other."""
 
 SELECTED = share(GROUPS)
+
+VERSION_SKEW = INCIDENTS["version-skew"]
+"""An incident whose alert waits for four hours. It is played until the alert is pending; promtool tests the wait."""
 
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
@@ -87,20 +89,20 @@ def wait_for_alerts(prometheus: Prometheus, incident: Incident) -> Sequence[Labe
             fired[name] = time.monotonic() - began
         return names(firing) >= set(incident.alerts)
 
-    eventually(all_fire, LONGEST)
+    eventually(all_fire, LONGEST, LONG_INTERVAL)
     print(f"{incident.name}: firing after", {name: round(seconds, 1) for name, seconds in fired.items()})
     return firing
 
 
 def play(incident: Incident, demo: Demo, prometheus: Prometheus) -> Sequence[Labels]:
     """Play an incident until its alerts fire, repair it, and wait until they end; return what was firing."""
-    eventually(lambda: prometheus.query(HEALTHY) and not prometheus.firing(), LONGEST)
+    eventually(lambda: prometheus.query(HEALTHY) and not prometheus.firing(), LONGEST, LONG_INTERVAL)
     eventually(lambda: demo.run_incident(f"{incident.name}/1").ok)  # Refused until the cluster is healthy.
     firing = wait_for_alerts(prometheus, incident)
     for number in range(2, len(incident.steps) + 1):
         assert demo.run_incident(f"{incident.name}/{number}").ok
     repaired = time.monotonic()
-    eventually(lambda: not names(prometheus.firing()) & set(incident.alerts), LONGEST)
+    eventually(lambda: not names(prometheus.firing()) & set(incident.alerts), LONGEST, LONG_INTERVAL)
     print(f"{incident.name}: resolved after {time.monotonic() - repaired:.1f}")
     return firing
 
@@ -123,7 +125,7 @@ def groups() -> Iterator[Groups]:
 
 
 def test_every_alert_has_an_incident() -> None:
-    played = {name for _, incidents in GROUPS.values() for name in incidents}
+    played = {name for _, incidents in GROUPS.values() for name in incidents} | {VERSION_SKEW.name}
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
@@ -144,3 +146,18 @@ def test_lost_quorum_is_one_page(groups: Groups, tmp_path: Path) -> None:
 @pytest.mark.parametrize("group", SELECTED)
 def test_alerts_fire_and_end(groups: Groups, group: str) -> None:
     assert groups[group].result().keys() == set(GROUPS[group][1])
+
+
+def test_alert_about_versions_is_pending_until_the_upgrade_is_complete() -> None:
+    require_tool("prometheus")
+    [alert] = VERSION_SKEW.alerts
+    with running_demo("--prometheus", "--pace", PACE) as demo:
+        prometheus = Prometheus(demo.prometheus, Path(), 1)
+        eventually(lambda: prometheus.query(HEALTHY), LONGEST, LONG_INTERVAL)
+        assert alert not in names(prometheus.active())
+
+        eventually(lambda: demo.run_incident(f"{VERSION_SKEW.name}/1").ok)  # Refused until the cluster is healthy.
+        eventually(lambda: alert in names(prometheus.active()), LONGEST, LONG_INTERVAL)
+
+        assert demo.run_incident(f"{VERSION_SKEW.name}/2").ok
+        eventually(lambda: alert not in names(prometheus.active()), LONGEST, LONG_INTERVAL)

@@ -23,7 +23,7 @@ from tests.support.exporter import Exporter, running
 from tests.support.profiles import share
 from tests.support.prometheus import Prometheus, scraping
 from tests.support.real_tools import require_tool
-from tests.support.waiting import eventually
+from tests.support.waiting import LONG_INTERVAL, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -180,7 +180,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
 def prometheus(pair: Pair, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     rules = speed_up(production_rules(), SPEED)
     with scraping([exporter.url for exporter in pair.exporters], tmp_path_factory.mktemp("rules"), rules) as started:
-        eventually(lambda: started.query("nomad:cluster_has_leader:best == 1"), PATIENCE)
+        eventually(lambda: started.query("nomad:cluster_has_leader:best == 1"), PATIENCE, LONG_INTERVAL)
         yield started
 
 
@@ -193,7 +193,7 @@ def test_alerts_fire_and_end(pair: Pair, prometheus: Prometheus, name: str) -> N
 
     began = time.monotonic()
     with fault(pair):
-        eventually(lambda: alerts <= firing(), PATIENCE)
+        eventually(lambda: alerts <= firing(), PATIENCE, LONG_INTERVAL)
         fired = time.monotonic()
-    eventually(lambda: not alerts & firing(), PATIENCE)
+    eventually(lambda: not alerts & firing(), PATIENCE, LONG_INTERVAL)
     print(f"firing after {fired - began:.1f}, resolved after {time.monotonic() - fired:.1f}")

@@ -19,7 +19,7 @@ from tests.support.demo import Demo, running_demo
 from tests.support.exporter import run
 from tests.support.incident_checks import Findings, Names, Observation, compare_with_check, observe, unmet_parts
 from tests.support.scraping import Page
-from tests.support.waiting import PATIENCE, eventually, eventually_equal
+from tests.support.waiting import LONG_INTERVAL, PATIENCE, eventually, eventually_equal
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -68,7 +68,7 @@ def wait_for_health_polls(demo: Demo, count: int) -> None:
         page = look_at(demo).page
         return all(polls(page, agent) - polls(first_page, agent) >= count for agent in page.agents)
 
-    eventually(has_polled, LONG_PATIENCE)
+    eventually(has_polled, LONG_PATIENCE, LONG_INTERVAL)
 
 
 def wait_for_expectations(demo: Demo, step: Step, roles: Mapping[Role, Names], first_page: Page) -> None:
@@ -81,7 +81,7 @@ def wait_for_expectations(demo: Demo, step: Step, roles: Mapping[Role, Names], f
         seen = look_at(demo)
         return [part for expectation in step.expectations for part in unmet_parts(expectation, roles, first_page, seen)]
 
-    eventually_equal(unmet, [], LONG_PATIENCE)
+    eventually_equal(unmet, [], LONG_PATIENCE, LONG_INTERVAL)
 
 
 def check(demo: Demo, question: str) -> Findings:
@@ -97,7 +97,7 @@ def test_exporter_meets_expectations_of_incident(name: str) -> None:
     incident = INCIDENTS[name]
     flags = ["--tls"] if incident.requirements.tls else []
     with running_demo("--pace", PACE, "--clients", "1", *flags) as demo:
-        eventually_equal(lambda: verdicts_that_are_no(demo), [], LONG_PATIENCE)
+        eventually_equal(lambda: verdicts_that_are_no(demo), [], LONG_PATIENCE, LONG_INTERVAL)
         first_page = look_at(demo).page
 
         for number, step in enumerate(incident.steps, 1):
