@@ -81,8 +81,9 @@ def _run_promtool(test: Mapping[str, object], folder: Path, rules: Path) -> tupl
     file = folder / "rules_test.yml"
     # YAML includes JSON.
     file.write_text(json.dumps({"rule_files": [str(rules)], "evaluation_interval": interval, "tests": [test]}))
-    # promtool computes for a minute, beside tests with deadlines.
-    command = ["nice", require_tool("promtool"), "test", "rules", str(file)]
+    # promtool computes for a minute, so GOMAXPROCS leaves the other cores to the tests beside it.
+    # Do not lower its priority: on a busy machine it would then get too little CPU time to finish.
+    command = [require_tool("promtool"), "test", "rules", str(file)]
     done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GOMAXPROCS": "1"})
     return done.returncode == 0, done.stdout + done.stderr
 
