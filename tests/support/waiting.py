@@ -13,7 +13,10 @@ INTERVAL = 0.02
 """The seconds between two checks of a condition."""
 
 LONG_INTERVAL = 0.2
-"""The seconds between two checks of a lasting state of other processes, which need CPU time to answer each check."""
+"""The seconds between two checks that query another process, such as Prometheus.
+
+Each query costs that process CPU time. Use this interval only for a state that lasts, because it can miss a short one.
+"""
 
 
 def eventually(condition: Callable[[], object], patience: float = PATIENCE, interval: float = INTERVAL) -> None:

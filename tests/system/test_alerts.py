@@ -55,7 +55,10 @@ GROUPS: Mapping[str, Group] = {
 SELECTED = share(GROUPS)
 
 VERSION_SKEW = INCIDENTS["version-skew"]
-"""An incident whose alert waits for four hours. It is played until the alert is pending; promtool tests the wait."""
+"""An incident whose alert fires only after four hours.
+
+The demo plays the incident only until the alert is pending. tests/contract/test_rules.py tests when the alert fires.
+"""
 
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
