@@ -1,0 +1,208 @@
+"""Jobs as values: the facts that the servers report. A fact that was not read is None, and never 0.
+
+All times are Unix timestamps in seconds. The values are msgspec structs, because a region can have tens of thousands of
+jobs, and structs are small and quick to compare.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+from msgspec import Struct
+
+from nomad_exporter.nomad.failures import Failure
+
+
+class Capability(StrEnum):
+    """The ACL capabilities with which jobs are read."""
+
+    LIST_JOBS = "list-jobs"
+    READ_JOB_SCALING = "read-job-scaling"
+    """Adds the wanted and the running allocations of services and system jobs."""
+    READ_JOB = "read-job"
+    """Adds deployments, reasons for failed placements, schedules, and the allocations of system and batch jobs."""
+
+
+class JobKey(NamedTuple):
+    """What identifies a job in its region."""
+
+    namespace: str
+    id: str
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.id}"
+
+
+class JobKind(StrEnum):
+    """What a job is expected to do, which decides how it is judged."""
+
+    SERVICE = "service"
+    SYSTEM = "system"
+    BATCH = "batch"
+    """A job of the type ``batch`` or ``sysbatch`` that runs once."""
+    PERIODIC = "periodic"
+    PARAMETERIZED = "parameterized"
+
+
+class PlacementReason(StrEnum):
+    """Why Nomad finds no client for an allocation. Nomad's own texts quote the job's constraints, and are not kept."""
+
+    CPU = "cpu"
+    MEMORY = "memory"
+    DISK = "disk"
+    NETWORK = "network"
+    DEVICE = "device"
+    QUOTA = "quota"
+    DRIVER = "driver"
+    VOLUME = "volume"
+    CONSTRAINT = "constraint"
+    NO_NODES = "no_nodes"
+    UNKNOWN = "unknown"
+
+
+class Group(Struct, frozen=True, kw_only=True, gc=False):
+    """The allocations of a task group. The group of a periodic job has the sums of the job's active runs."""
+
+    name: str
+    wanted: int | None = None
+    """The group's count, even if the job is stopped. Only services have a wanted count."""
+    running: int | None = None
+    """The running allocations, without canaries. None for a service or system job whose counts were not read."""
+    starting: int = 0
+    """The allocations that have a client and do not run yet, or that wait for the restart of a task."""
+    queued: int = 0
+    """The allocations for which Nomad has found no client."""
+    disconnected: int = 0
+    """The allocations on disconnected clients. They may still run."""
+    unhealthy: int = 0
+    """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
+    placement_reason: PlacementReason | None = None
+    """Why allocations are queued. None if none are queued, or if the reason was not read."""
+
+
+class DeploymentStatus(StrEnum):
+    """The status of a deployment that has not succeeded."""
+
+    RUNNING = "running"
+    AWAITING_PROMOTION = "awaiting_promotion"
+    """All canaries are healthy, and somebody must promote them."""
+    PAUSED = "paused"
+    WAITING_FOR_REGION = "waiting_for_region"
+    """The deployment of a multiregion job waits for another region."""
+    FAILED = "failed"
+    ROLLED_BACK = "rolled_back"
+    """The deployment has failed, and the job's current version is the result of the automatic revert."""
+
+
+class Deployment(Struct, frozen=True, kw_only=True, gc=False):
+    """The deployment of a job's current version, or the deployment from which the job was rolled back."""
+
+    status: DeploymentStatus
+    version: int
+    """The version of the job that is deployed."""
+    wanted: int
+    """The allocations that the deployment must make healthy, in all groups."""
+    healthy: int
+    last_change: float
+    """When the deployment last changed. Before Nomad 1.9.2, this is when the exporter first saw the change."""
+    progress_deadline: float
+    """The longest ``progress_deadline`` of its groups, in seconds. 0 if the job has switched the deadline off."""
+
+
+class Outcome(StrEnum):
+    """How a batch job, or a run of a periodic job, has ended."""
+
+    SUCCESS = "success"
+    FAILURE = "failure"
+    UNCLEAR = "unclear"
+    """The run was stopped, or it has both failed and completed allocations, which were not read."""
+
+
+class Schedule(Struct, frozen=True, kw_only=True, gc=False):
+    """The block ``periodic`` of a job."""
+
+    crons: tuple[str, ...]
+    """The cron expressions, in Nomad's dialect. Empty if the schedule is of another type."""
+    time_zone: str = "UTC"
+    is_enabled: bool = True
+    prohibits_overlap: bool = False
+
+
+class Runs(Struct, frozen=True, kw_only=True, gc=False):
+    """The runs of a periodic job. A run is identified by the time of its launch.
+
+    The newest launches stay known after Nomad has collected the runs as garbage.
+    """
+
+    active: int = 0
+    """The number of runs that have not ended."""
+    oldest_active: float | None = None
+    last_launch: float | None = None
+    last_success: float | None = None
+    last_failure: float | None = None
+    last_unclear: float | None = None
+    idle_since: float
+    """A launch that was due after this time has certainly not happened.
+
+    This is the newest launch, or a later time if launches may have been skipped or not seen until then.
+    """
+
+
+class Job(Struct, frozen=True, kw_only=True, gc=False):
+    """A job that a user has registered. The runs of periodic and parameterized jobs are no jobs of their own."""
+
+    key: JobKey
+    kind: JobKind
+    type: str
+    """Nomad's scheduler: ``service``, ``system``, ``batch`` or ``sysbatch``."""
+    status: str
+    """Nomad's status: ``pending``, ``running`` or ``dead``."""
+    is_stopped: bool = False
+    node_pool: str = ""
+    meta: tuple[tuple[str, str], ...] = ()
+    """The chosen keys of the job's ``meta`` that have a value, with these values."""
+    groups: tuple[Group, ...] = ()
+    is_read: bool = True
+    """False if a request that the job needs was denied, has failed or had to wait, so that facts are missing.
+
+    Facts that are missing only because the token lacks ``read-job`` do not count.
+    """
+    has_details: bool = False
+    """Whether the facts that need ``read-job`` were read. If not, a ``deployment`` of None means nothing."""
+    deployment: Deployment | None = None
+    missing_nodes: tuple[str, ...] | None = None
+    """The names of the nodes on which the allocation of a system job has failed and was not replaced."""
+    outcome: Outcome | None = None
+    """How a batch job has ended. None while it has not ended."""
+    runs: Runs | None = None
+    """The runs of a periodic job."""
+    schedule: Schedule | None = None
+
+
+class Obstacle(StrEnum):
+    """Why no job of a region can be read, although nothing has failed."""
+
+    PERMISSION = "permission"
+    """The token lacks ``list-jobs``."""
+    VERSION = "version"
+    """Nomad is older than 1.4."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Jobs:
+    """The jobs of a region. It equals only itself, because comparing thousands of jobs is slow."""
+
+    by_key: Mapping[JobKey, Job] = field(default_factory=dict)
+    """The jobs, sorted by their keys. An unchanged job stays the same object, and so does an unchanged mapping."""
+    namespaces: Mapping[str, frozenset[Capability]] = field(default_factory=dict)
+    """The namespaces in which jobs were seen, each with the capabilities that were denied there."""
+    obstacle: Obstacle | None = None
+    failure: Failure | None = None
+    """The first failure of a request after the list of jobs. The facts of that request are missing."""
+    invalid_fields: tuple[str, ...] = ()
+    omitted: Mapping[str, int] = field(default_factory=dict)
+    memory: Any = None
+    """What the next read needs to ask only for changes. Only the source reads this field."""
