@@ -41,7 +41,9 @@ class Wire(Protocol):
     @property
     def token(self) -> Secret | None: ...
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure: ...
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure: ...
 
 
 def sources_to_poll(snapshot: Snapshot, enabled: Iterable[Source[Any]]) -> tuple[Source[Any], ...]:
@@ -70,9 +72,11 @@ def poll(
     closures_before = wire.closures
     size = 0
 
-    def get(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         nonlocal size
-        reply = wire.get(path, seconds, body_limit, accepts_gzip=accepts_gzip)
+        reply = wire.get(path, seconds, body_limit, accepts_gzip=accepts_gzip, with_jobs_token=with_jobs_token)
         if not isinstance(reply, Failure):
             size += reply.transferred_size
         return reply

@@ -24,6 +24,7 @@ _MEMORY_FOLDER = Path("/proc/self/fd")
 
 _EXPECTED_CONTENTS: Mapping[str, str] = {
     "token_file": "a file with the token",
+    "jobs_token_file": "a file with the token",
     "ca_file": "a PEM file with CA certificates",
     "ca_path": "a directory with CA certificates",
     "cert_file": "a PEM file with the certificate",
@@ -80,9 +81,9 @@ class CredentialError(Exception):
         super().__init__(problem)
 
 
-def read(path: Path) -> str:
+def read(path: Path, setting: str = "token_file") -> str:
     """Return the text of a token file without leading and trailing white space. Raise CredentialError."""
-    content = _read_bytes(path, "token_file")
+    content = _read_bytes(path, setting)
     try:
         return decode(content).strip()
     except UnicodeDecodeError:

@@ -50,7 +50,7 @@ class HelpfulCommand(click.Command):
         is_switch = {}
         for parameter in self.params:
             if isinstance(parameter, click.Option):
-                is_switch.update(dict.fromkeys(parameter.opts, parameter.is_flag))
+                is_switch.update(dict.fromkeys([*parameter.opts, *parameter.secondary_opts], parameter.is_flag))
         message = explain_stray(stray, args, commands, is_switch)
         # Shell completion parses unfinished command lines, and must not fail.
         if message and not ctx.resilient_parsing:
@@ -75,4 +75,4 @@ class HelpfulCommand(click.Command):
     def _visible_flags(self, ctx: click.Context) -> list[str]:
         """Return the long flags that the help lists."""
         visible = [option for option in self._options(ctx) if not option.hidden]
-        return [flag for option in visible for flag in option.opts if flag.startswith("--")]
+        return [flag for option in visible for flag in (*option.opts, *option.secondary_opts) if flag.startswith("--")]

@@ -89,7 +89,7 @@ def _build_option(name: str, setting: Setting, *, has_flag: bool) -> click.Optio
         type_arguments = {"type": Value(setting.parse, setting.metavar), "metavar": setting.metavar}
     option_class = _choose_class(setting, has_flag=has_flag)
     return option_class(
-        [setting.flag, name],
+        ["/".join(setting.flags), name],
         default=_default(setting),
         envvar=list(setting.variables),
         multiple=setting.is_repeatable,
@@ -109,7 +109,7 @@ def _choose_class(setting: Setting, *, has_flag: bool) -> type[click.Option]:
 
 
 def _default(setting: Setting) -> Any:
-    if setting.is_switch:
+    if setting.is_switch and not setting.has_negation:
         return False
     if setting.is_repeatable and setting.default:
         return [setting.default]

@@ -56,17 +56,23 @@ def build_poll_config(settings: Settings) -> PollConfig:
 def _timeout(settings: Settings) -> float:
     """Return the timeout of a poll. Raises ConfigError if it is too long for the shortest interval."""
     shortest = min(settings.interval, settings.health_interval)
-    maximum = shortest * MAX_TIMEOUT_SHARE
     if settings.timeout is None:
-        return min(DEFAULT_TIMEOUT, maximum)
-    if settings.timeout > maximum + _ROUNDING_ERROR:
+        return min(DEFAULT_TIMEOUT, shortest * MAX_TIMEOUT_SHARE)
+    reject_long_timeout(settings, _interval_field(settings, shortest))
+    return settings.timeout
+
+
+def reject_long_timeout(settings: Settings, interval_field: str) -> None:
+    """Raise ConfigError if the user has set a timeout that is too long for the interval in ``interval_field``."""
+    interval = getattr(settings, interval_field)
+    maximum = interval * MAX_TIMEOUT_SHARE
+    if settings.timeout is not None and settings.timeout > maximum + _ROUNDING_ERROR:
         raise ConfigError(
             "timeout",
             f"{durations.text(settings.timeout)} exceeds {MAX_TIMEOUT_SHARE * 100:g} % of {{}} "
-            f"({durations.text(shortest)}); maximum is {durations.text(maximum)}",
-            _interval_field(settings, shortest),
+            f"({durations.text(interval)}); maximum is {durations.text(maximum)}",
+            interval_field,
         )
-    return settings.timeout
 
 
 def _max_age(settings: Settings) -> float:

@@ -64,10 +64,10 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
             *monitored.warnings,
             *warnings.about_exposed_credentials(monitored.agents, monitored.seeds),
         )
-        config = build_config(settings, monitored.agents, all_warnings)
+        config = build_config(settings, monitored.agents, all_warnings, monitored.seeds)
     except ConfigError as error:
         raise locate(error, raw, file) from None
-    return replace(config, seeds=monitored.seeds, own_agent=monitored.own_agent, file=raw.file, keys=file.keys)
+    return replace(config, own_agent=monitored.own_agent, file=raw.file, keys=file.keys)
 
 
 @_without_garbage_collection()

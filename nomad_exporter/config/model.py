@@ -10,6 +10,7 @@ from pathlib import Path
 
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests
+from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.discovery.trust import Seed, needs_allow
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
@@ -50,6 +51,7 @@ class Config:
     """
     settings: Settings
     poll: PollConfig
+    jobs: JobsConfig
     thresholds: Thresholds
     server: ServerConfig
     enable_lifecycle: bool
@@ -72,16 +74,23 @@ class Config:
         if not self.seeds:
             return self
         fleet = build_config(self.settings, agents)
-        return replace(self, agents=agents, poll=fleet.poll, thresholds=fleet.thresholds, warnings=fleet.warnings)
+        jobs = replace(self.jobs, max_age=fleet.jobs.max_age)
+        return replace(
+            self, agents=agents, poll=fleet.poll, jobs=jobs, thresholds=fleet.thresholds, warnings=fleet.warnings
+        )
 
 
-def build_config(settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = ()) -> Config:
-    """Return the configuration that ``settings`` describe for ``agents``. Raises ConfigError."""
+def build_config(
+    settings: Settings, agents: tuple[Agent, ...], warnings: tuple[str, ...] = (), seeds: tuple[Seed, ...] = ()
+) -> Config:
+    """Return the configuration that ``settings`` describe for ``agents`` and ``seeds``. Raises ConfigError."""
     poll, limit_warnings = limit_requests(build_poll_config(settings), agents, settings)
     return Config(
         agents=agents,
+        seeds=seeds,
         settings=settings,
         poll=poll,
+        jobs=build_jobs_config(settings, poll, agents, seeds),
         thresholds=_build_thresholds(settings, poll),
         server=_build_server_config(settings),
         enable_lifecycle=settings.enable_lifecycle,
@@ -130,7 +139,7 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
         name=settings.agent_name or default_name(address, host_name),
         address=address,
         cluster=settings.cluster or DEFAULT_CLUSTER,
-        credentials=Credentials(settings.token, settings.token_file, basic_auth),
+        credentials=Credentials(settings.token, settings.token_file, basic_auth, settings.jobs_token_file),
         tls=Tls(
             ca_file=settings.ca_file,
             ca_path=settings.ca_path,

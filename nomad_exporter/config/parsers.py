@@ -23,6 +23,11 @@ _MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
 """Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
 
+_NAMESPACE_PATTERN = re.compile(r"([A-Za-z0-9_*?-]|\[[^\]]+\])+")
+"""Matches the characters of a namespace's name, and the wildcards of a shell."""
+
+_LIST_OF_PATTERNS = re.compile(r",(?!\])")
+
 _HOST_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 _HOST_AND_PORT = re.compile(r"(\[[^\[\]]*\]|[^\[\]:]*)(:.*)?")
 
@@ -140,6 +145,26 @@ def expression(text: str) -> str:
     if not is_printable(line) or len(line) > 2000:
         raise ValueError("must be a printable expression of at most 2000 characters")
     return line
+
+
+def meta_key(text: str) -> str:
+    """Return one key of a job's ``meta``, such as ``team`` or ``example.org/cost-center``."""
+    # A comma or an equals sign is most likely a list of keys, or a key with its value.
+    if not is_printable(text) or not re.fullmatch(r"[^\s,=]{1,128}", text):
+        raise ValueError("must be one key such as team, of at most 128 characters and without a space, comma or =")
+    return text
+
+
+def job_pattern(text: str) -> str:
+    """Return a shell pattern over ``namespace/ID``, such as ``shop/*`` or ``*/payments``."""
+    if text == "*":
+        return text
+    namespace, _, job_id = text.partition("/")
+    if not (is_printable(text) and _NAMESPACE_PATTERN.fullmatch(namespace) and job_id):
+        raise ValueError("must be one pattern of namespace/ID, such as shop/payments, shop/* or */payments")
+    if _LIST_OF_PATTERNS.search(job_id):
+        raise ValueError("must be one pattern, not a list with commas; write a comma in an ID as [,]")
+    return text
 
 
 def one_of(choices: Sequence[str]) -> Callable[[str], str]:

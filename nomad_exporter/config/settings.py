@@ -65,6 +65,8 @@ class Setting:
     """
     is_switch: bool = False
     """Whether the flag takes no value."""
+    has_negation: bool = False
+    """Whether a switch also has a flag that turns it off. The value of such a switch is None unless it is set."""
     is_repeatable: bool = False
     """Whether the flag can be given several times. The value is then a tuple."""
     has_check_flag: bool = True
@@ -78,6 +80,13 @@ class Setting:
     @property
     def flag(self) -> str:
         return f"--{self.name}"
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        """The flag, and its negation if it has one, such as ``--no-poll.jobs``."""
+        if self.has_negation:
+            return self.flag, f"--no-{self.name}"
+        return (self.flag,)
 
     @property
     def section(self) -> str:
@@ -126,6 +135,10 @@ def _switch(name: str, help: str, **options: Any) -> bool:
     return cast(bool, field(metadata={"setting": setting}))
 
 
+def _switch_with_negation(name: str, help: str, **options: Any) -> bool | None:
+    return _optional(name, help, bool, is_switch=True, has_negation=True, **options)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
     """The parsed values of all settings. Durations are in seconds."""
@@ -154,6 +167,12 @@ class Settings:
         "nomad.token-file", "File with the ACL token; takes precedence over NOMAD_TOKEN.", parsers.path, metavar="FILE"
     )
     token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, is_secret=True, nomad=("NOMAD_TOKEN",))
+    jobs_token_file: Path | None = _optional(
+        "nomad.jobs-token-file",
+        "File with a second ACL token, sent only to servers and only to read jobs.",
+        parsers.path,
+        metavar="FILE",
+    )
     http_auth: Secret | None = _optional(
         "nomad.http-auth",
         "Basic authentication at a proxy in front of the agent, as user:password.",
@@ -271,6 +290,25 @@ class Settings:
         has_check_flag=False,
     )
     autopilot: bool = _switch("poll.autopilot", "Also poll autopilot's health (operator:read, Raft protocol 3).")
+    jobs: bool | None = _switch_with_negation(
+        "poll.jobs",
+        "Monitor jobs (default: with a jobs token, or with discovery of clients).",
+        has_check_flag=False,
+    )
+    jobs_interval: float | None = _optional(
+        "poll.jobs-interval",
+        "Interval between reads of the jobs of a region (default: 30s).",
+        parsers.duration,
+        metavar="DURATION",
+        has_check_flag=False,
+    )
+    jobs_meta: tuple[str, ...] = _repeated(
+        "poll.jobs-meta",
+        "Key of a job's meta to export as a label of nomad_job_meta; repeatable.",
+        parsers.meta_key,
+        metavar="KEY",
+        has_check_flag=False,
+    )
     failure_threshold: int = _setting(
         "verdict.failure-threshold",
         "Consecutive failed polls before an agent is considered not live.",
@@ -302,6 +340,13 @@ class Settings:
     )
     trust_gossip: bool = _switch(
         "verdict.trust-gossip", "Trust gossip alone about a server: late, and blind to a full disk."
+    )
+    critical_jobs: tuple[str, ...] = _repeated(
+        "verdict.critical-jobs",
+        "Jobs whose alerts are critical, as namespace/ID with * and ?; repeatable.",
+        parsers.job_pattern,
+        metavar="PATTERN",
+        has_check_flag=False,
     )
     listen: tuple[Listen, ...] = _repeated(
         "web.listen-address",

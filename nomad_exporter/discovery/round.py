@@ -70,10 +70,14 @@ class RoundContext:
     def ask(self, wire: Wire, source: Source[Any]) -> Any:
         """Request a source from the agent behind ``wire``, and return the answer. Raises DiscoveryError."""
 
-        def send(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+        def send(
+            path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+        ) -> Reply | Failure:
             if seconds <= 0:
                 return _NO_TIME_LEFT
-            return wire.get(path, min(seconds, self.timeout), body_limit, accepts_gzip=accepts_gzip)
+            return wire.get(
+                path, min(seconds, self.timeout), body_limit, accepts_gzip=accepts_gzip, with_jobs_token=with_jobs_token
+            )
 
         seconds_left = self.deadline.since(self.clock())
         outcome = source.poll(send, self.clock, seconds_left)

@@ -79,7 +79,13 @@ def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Add
     if refusal:
         return refusal
     tls = replace(seed.agent.tls, server_name=_required_server_name(seed, role, region))
-    return replace(seed.agent, address=address, tls=tls, roles=frozenset({role}), region=region)
+    credentials = seed.agent.credentials
+    if role is Role.CLIENT:
+        # The jobs token can read the specifications of jobs, with their secrets. Only servers are asked for jobs.
+        credentials = replace(credentials, jobs_token_file=None)
+    return replace(
+        seed.agent, address=address, credentials=credentials, tls=tls, roles=frozenset({role}), region=region
+    )
 
 
 def certificate_name(role: Role, region: str) -> str:

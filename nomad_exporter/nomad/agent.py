@@ -168,6 +168,8 @@ class Credentials:
     """Takes precedence over ``token``, and is read again while the exporter runs."""
     basic_auth: Secret | None = None
     """``user:password``, for a proxy in front of the agent."""
+    jobs_token_file: Path | None = None
+    """The file of a second token, which is sent only to servers and only to read jobs."""
 
 
 @dataclass(frozen=True, slots=True)

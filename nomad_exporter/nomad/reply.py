@@ -34,8 +34,18 @@ class Reply:
 class Send(Protocol):
     """A function that sends a request to one agent."""
 
-    def __call__(self, path: str, seconds: float, body_limit: int, /, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def __call__(
+        self,
+        path: str,
+        seconds: float,
+        body_limit: int,
+        /,
+        *,
+        accepts_gzip: bool = False,
+        with_jobs_token: bool = False,
+    ) -> Reply | Failure:
         """Send ``GET path`` with a timeout of ``seconds``, and read a body of at most ``body_limit`` bytes.
 
         With ``accepts_gzip``, the agent may compress the body. The reply has the decompressed body.
+        With ``with_jobs_token``, the agent's jobs token is sent instead of its usual token, if it has a jobs token.
         """

@@ -47,7 +47,9 @@ class ModelWire:
     def __init__(self, cluster: Cluster, name: str) -> None:
         self._api, self._name = NomadApi(cluster), name
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         cluster = self._api.cluster
         request = api_request(cluster, f"GET {path}")
         while cluster.world.agents[self._name].is_running:
@@ -70,7 +72,9 @@ class BalancedWire:
     def __init__(self, cluster: Cluster, _: str) -> None:
         self._wires = cycle([ModelWire(cluster, name) for name in cluster.world.agents])
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         return next(self._wires).get(path, seconds, body_limit)
 
 

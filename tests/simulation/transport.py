@@ -69,13 +69,21 @@ class SimulatedTransport:
     def close(self) -> None:
         self._is_closed = True
 
-    def get(self, path: str, seconds: float, body_limit: int = MIB, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self,
+        path: str,
+        seconds: float,
+        body_limit: int = MIB,
+        *,
+        accepts_gzip: bool = False,
+        with_jobs_token: bool = False,
+    ) -> Reply | Failure:
         deadline = self._loop.now + seconds
         self._loop.sleep(min(LATENCY_SECONDS, seconds))
         if self._is_closed:
             return _RESET
         self.token = self._read_token()
-        if self.token:
+        if self.token or (with_jobs_token and self.agent.credentials.jobs_token_file):
             self._on_token(self.agent.address.host)
         listener = self._connect(deadline)
         if isinstance(listener, Failure):

@@ -64,7 +64,9 @@ class FakeWire:
         self.requests: list[tuple[str, float]] = []
         self._replies, self._clock, self._takes = replies, clock or FakeClock(), takes
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         self.requests.append((path, seconds))
         self._clock.advance(self._takes)
         return self._replies[path]

@@ -51,7 +51,7 @@ class Watcher:
         return Instant(self.cluster.world.now, self.cluster.world.now)
 
     def wire(self, agent):
-        def send(path, seconds, body_limit, *, accepts_gzip=False):
+        def send(path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
             self.requests.append((agent.address.host, path))
             for name, each in self.cluster.world.agents.items():
                 if each.is_running and each.setup.url == str(agent.address):

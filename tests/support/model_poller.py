@@ -41,7 +41,9 @@ class ModelTransport:
     def __init__(self, api: NomadApi, name: str) -> None:
         self._api, self._name = api, name
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         """Return the agent's immediate response to GET ``path``, or the failure."""
         if self._api.cluster.world.agents[self._name].state is State.DEAD:
             return Failure(FailureReason.REFUSED, "connection refused")

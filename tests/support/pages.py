@@ -122,7 +122,9 @@ class RecordedWire:
     def __init__(self, situation: Situation) -> None:
         self._situation = situation
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         recorded = self._situation.answer(path)
         if recorded.status is None or recorded.seconds > seconds:
             return Failure(FailureReason.TIMEOUT, "recorded so")

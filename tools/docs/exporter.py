@@ -40,7 +40,7 @@ def _file_options() -> Iterator[Row]:
 
 
 def _setting(setting: Setting) -> Row:
-    flag = "none (a secret)" if setting.is_secret else f"`{setting.flag}`"
+    flag = "none (a secret)" if setting.is_secret else code_list(setting.flags)
     place = {AGENT: "agents[]", DISCOVER: "discover[]"}.get(setting.section, setting.section)
     key = "an entry in `discover`" if setting.key == DISCOVER else f"`{place}.{setting.key}`"
     default = f"`{setting.default}`" if setting.default else ""

@@ -53,7 +53,7 @@ def flags() -> Iterator[str]:
 
 
 def _usages(parameter: click.Parameter) -> list[str]:
-    names = parameter.opts if isinstance(parameter, click.Option) else [""]
+    names = [*parameter.opts, *parameter.secondary_opts] if isinstance(parameter, click.Option) else [""]
     values = parameter.type.choices if isinstance(parameter.type, click.Choice) else [parameter.metavar or ""]
     return [f"{name} {value}".strip() for name, value in product(names, values)]
 

@@ -41,6 +41,7 @@ _SINGLE_POLL: Mapping[str, Any] = {
     "interval": 3600.0,
     "health_interval": 3600.0,
     "client_health_interval": None,
+    "jobs_interval": None,
     "max_requests_per_second": None,
     "max_age": None,
     "failure_threshold": 1,

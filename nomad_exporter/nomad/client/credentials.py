@@ -139,7 +139,8 @@ class SharedCredentials:
         warn: Warn = _log.warning,
     ) -> None:
         self._warn = warn
-        self._tokens = _FileCache[Path, str](self._read_token, waiting, token_seconds, patience)
+        self._tokens = self._token_cache("token_file", waiting, token_seconds, patience)
+        self._jobs_tokens = self._token_cache("jobs_token_file", waiting, token_seconds, patience)
         # Agents must share their TLS contexts: a context with the system's root certificates takes 900 kB.
         self._trusts = _FileCache[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
 
@@ -149,6 +150,10 @@ class SharedCredentials:
         Raises CredentialError.
         """
         return self._tokens.get(file, "token_file", deadline, force=force)
+
+    def jobs_token(self, file: Path, deadline: float, *, force: bool = False) -> str:
+        """Return the token in a file as ``token`` does, but name the setting of the jobs token in errors."""
+        return self._jobs_tokens.get(file, "jobs_token_file", deadline, force=force)
 
     def trust(self, settings: Tls, deadline: float) -> tls.Trust:
         """Return the TLS context for ``settings`` before ``deadline``. It stays the same object until a file changes.
@@ -160,11 +165,17 @@ class SharedCredentials:
     def keep(self, agents: Iterable[Agent]) -> None:
         """Drop the tokens and the TLS contexts that none of ``agents`` uses."""
         agents = list(agents)
+        self._jobs_tokens.keep(
+            {agent.credentials.jobs_token_file for agent in agents if agent.credentials.jobs_token_file}
+        )
         self._tokens.keep({agent.credentials.token_file for agent in agents if agent.credentials.token_file})
         self._trusts.keep({agent.tls for agent in agents})
 
-    def _read_token(self, file: Path, previous: str | None) -> str:
-        token = token_form.read_token(file)
+    def _token_cache(self, setting: str, waiting: Waiting, seconds: float, patience: float) -> _FileCache[Path, str]:
+        return _FileCache(partial(self._read_token, setting), waiting, seconds, patience)
+
+    def _read_token(self, setting: str, file: Path, previous: str | None) -> str:
+        token = token_form.read_token(file, setting)
         warning = token_form.token_warning(token)
         if warning and token != previous:
             self._warn(f"{file} {warning}")

@@ -22,12 +22,12 @@ _MISTAKES: Mapping[str, str] = {
 """The remedy for each pattern with which a wrong token can begin. The first pattern that matches counts."""
 
 
-def read_token(path: Path) -> str:
-    """Return the token in a file.
+def read_token(path: Path, setting: str = "token_file") -> str:
+    """Return the token in the file that ``setting`` names.
 
     Raises CredentialError if the file cannot be read, is empty, or has a text that cannot be sent in a header.
     """
-    token = read(path)
+    token = read(path, setting)
     if not token:
         raise CredentialError(path, "file is empty")
     if "\n" in token and "SecretID" in token.replace(" ", ""):

@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Mapping
 from dataclasses import replace
+from enum import Enum, auto
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -39,6 +40,13 @@ _REJECTIONS = (401, 403, 500)
 _NO_CERTIFICATES = Certificates()
 
 
+class _TokenKind(Enum):
+    """Which of an agent's two tokens a request has."""
+
+    USUAL = auto()
+    JOBS = auto()
+
+
 class _PreparedHeaders(NamedTuple):
     """The headers of all requests with one token."""
 
@@ -62,19 +70,30 @@ class Transport:
         self._lock = threading.Lock()
         self._connections: Connections | None = None
         self._earlier_closures = 0
-        self._prepared: _PreparedHeaders | None = None
+        self._prepared: dict[_TokenKind, _PreparedHeaders] = {}
         self._last_failure: Failure | None = None
         self._is_closed = False
 
-    def get(self, path: str, seconds: float, body_limit: int = MIB, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self,
+        path: str,
+        seconds: float,
+        body_limit: int = MIB,
+        *,
+        accepts_gzip: bool = False,
+        with_jobs_token: bool = False,
+    ) -> Reply | Failure:
         """Send ``GET path`` and return the complete reply, or the failure, within ``seconds``.
 
         A response body of more than ``body_limit`` bytes is a failure. With ``accepts_gzip``, the agent is asked to
-        compress the body, and the limit applies both before and after decompression.
+        compress the body, and the limit applies both before and after decompression. With ``with_jobs_token``, the
+        agent's jobs token is sent instead of its usual token, if the agent has a jobs token.
         """
         deadline = time.monotonic() + seconds
         try:
-            reply = self._get(path, Limits(deadline, body_limit, accepts_gzip))
+            reply = self._get(
+                path, self._choose_token(with_jobs_token=with_jobs_token), Limits(deadline, body_limit, accepts_gzip)
+            )
         except Exception as error:  # noqa: BLE001  # The contract of this module: it never raises.
             failure = self._classify(error, seconds)
             is_unverified = is_unverified_certificate(error)
@@ -103,8 +122,8 @@ class Transport:
 
     @property
     def token(self) -> Secret | None:
-        """The token of the newest request, or None if that request had no token."""
-        prepared = self._prepared
+        """The token of the newest request, or None if it had no token. Requests with the jobs token do not count."""
+        prepared = self._prepared.get(_TokenKind.USUAL)
         if prepared and prepared.token:
             return Secret(prepared.token)
         return None
@@ -117,19 +136,25 @@ class Transport:
                 self._connections.abort()
                 self._connections.close()
 
-    def _get(self, path: str, limits: Limits) -> Reply:
+    def _choose_token(self, *, with_jobs_token: bool) -> _TokenKind:
+        # A listed client can have the file from the defaults of the configuration file, but must never receive it.
+        if with_jobs_token and self.agent.credentials.jobs_token_file and not self.agent.is_client:
+            return _TokenKind.JOBS
+        return _TokenKind.USUAL
+
+    def _get(self, path: str, kind: _TokenKind, limits: Limits) -> Reply:
         """Send one request. If the agent rejects the token and the token file has changed, send a second request."""
-        token = self._current_token(limits.deadline)
-        reply = self._send(path, token, limits)
+        token = self._current_token(kind, limits.deadline)
+        reply = self._send(path, kind, token, limits)
         if reply.status not in _REJECTIONS:
             return reply
-        new_token = self._current_token(limits.deadline, force=True)
+        new_token = self._current_token(kind, limits.deadline, force=True)
         if new_token == token:
             return reply
-        return self._send(path, new_token, limits)
+        return self._send(path, kind, new_token, limits)
 
-    def _send(self, path: str, token: str | None, limits: Limits) -> Reply:
-        headers = self._prepare_headers(token)
+    def _send(self, path: str, kind: _TokenKind, token: str | None, limits: Limits) -> Reply:
+        headers = self._prepare_headers(kind, token)
         if limits.accepts_gzip:
             headers = {**headers, "Accept-Encoding": "gzip"}
         request = requests.PreparedRequest()
@@ -146,15 +171,15 @@ class Transport:
             compressed_size=getattr(response, "compressed_size", None),
         )
 
-    def _prepare_headers(self, token: str | None) -> dict[str, str]:
+    def _prepare_headers(self, kind: _TokenKind, token: str | None) -> dict[str, str]:
         """Return the headers of all requests with ``token``. Raises InvalidURL for an invalid host name."""
         # The headers are cached, because preparing them takes as long as sending a request.
-        prepared = self._prepared
+        prepared = self._prepared.get(kind)
         if prepared and prepared.token == token:
             return prepared.headers
         request = requests.Request("GET", self._base_url, {**_HEADERS, **_auth_headers(self.agent, token)}).prepare()
         headers = {"Host": urlsplit(str(request.url)).netloc, **request.headers}
-        self._prepared = _PreparedHeaders(token, headers)
+        self._prepared[kind] = _PreparedHeaders(token, headers)
         return headers
 
     def _current_connections(self, deadline: float) -> Connections:
@@ -175,9 +200,11 @@ class Transport:
                 previous.close()
             return self._connections
 
-    def _current_token(self, deadline: float, *, force: bool = False) -> str | None:
+    def _current_token(self, kind: _TokenKind, deadline: float, *, force: bool = False) -> str | None:
         """Return the token to send. With ``force``, read the token file again now."""
         credentials = self.agent.credentials
+        if kind is _TokenKind.JOBS and credentials.jobs_token_file:
+            return self._files.jobs_token(credentials.jobs_token_file, deadline, force=force)
         if credentials.token_file:
             return self._files.token(credentials.token_file, deadline, force=force)
         if credentials.token:

@@ -82,7 +82,15 @@ def test_duration_ignores_step_of_wall_clock() -> None:
         certificates = Certificates()
         closures, token = 0, None
 
-        def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Failure:
+        def get(
+            self,
+            path: str,
+            seconds: float,
+            body_limit: int,
+            *,
+            accepts_gzip: bool = False,
+            with_jobs_token: bool = False,
+        ) -> Failure:
             clock.step(-3600)
             clock.advance(0.25)
             return REFUSED

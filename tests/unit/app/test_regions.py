@@ -110,7 +110,7 @@ class ServerWithEndlessList(RecordedWire):
         self._is_listing = False
         self._closed = threading.Event()
 
-    def get(self, path, seconds, body_limit, *, accepts_gzip=False):
+    def get(self, path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
         if path.startswith(NODES.path):
             self._is_listing = True
             assert self._closed.wait(PATIENCE)

@@ -338,14 +338,14 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         pytest.param(
             ONE + "verdict: {max_kontact: 1s}",
             "fleet.yml:2: verdict.max_kontact: unknown key; "
-            "known: failure_threshold, heartbeat_grace, max_apply_lag, max_leader_contact, trust_gossip",
+            "known: critical_jobs, failure_threshold, heartbeat_grace, max_apply_lag, max_leader_contact, trust_gossip",
             id="an unknown threshold",
         ),
         pytest.param(
             ONE + "poll: {health-interval: 1s}",
             "fleet.yml:2: poll.health-interval: unknown key (did you mean health_interval?); "
             "known: autopilot, client_health_interval, discover_interval, health_interval, "
-            "interval, max_age, max_requests_per_second, "
+            "interval, jobs, jobs_interval, jobs_meta, max_age, max_requests_per_second, "
             "timeout",
             id="a flag's spelling",
         ),

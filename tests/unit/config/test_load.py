@@ -101,4 +101,4 @@ def test_configuration_for_the_fleet_differs_only_in_agents_and_intervals(load: 
     fleet = config.for_fleet(agents)
 
     changed = {field.name for field in fields(Config) if getattr(fleet, field.name) != getattr(config, field.name)}
-    assert changed == {"agents", "poll", "thresholds", "warnings"}
+    assert changed == {"agents", "poll", "jobs", "thresholds", "warnings"}

@@ -212,7 +212,7 @@ def test_node_with_the_name_of_a_server_waits_for_its_answer(node_id, names):
 def test_seed_that_hangs_leaves_time_for_the_next():
     watcher = Watcher(seed(), seed("127.0.1.2"))
 
-    def hang(path, seconds, body_limit, *, accepts_gzip=False):
+    def hang(path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
         if path == "/v1/agent/self":
             return watcher.wire(seed().agent).get(path, seconds, body_limit)
         pass_time(watcher.cluster, seconds)

@@ -48,7 +48,9 @@ class CountingWire(ModelTransport):
         super().__init__(NomadApi(monitor.cluster), name)
         self._monitor = monitor
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         if path.startswith(NODES.path):
             self._monitor.requests[self._name] += 1
             self._monitor.during_request()
@@ -57,7 +59,7 @@ class CountingWire(ModelTransport):
                 pass_time(self._monitor.cluster, seconds)
             if fault:
                 return fault
-        return super().get(path, seconds, body_limit, accepts_gzip=accepts_gzip)
+        return super().get(path, seconds, body_limit, accepts_gzip=accepts_gzip, with_jobs_token=with_jobs_token)
 
 
 class Monitor:

@@ -37,7 +37,9 @@ class HangingWire(FakeWire):
         super().__init__(replies, clock)
         self._hanging = hanging
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         if path not in self._hanging:
             return super().get(path, seconds, body_limit)
         self._clock.advance(seconds)

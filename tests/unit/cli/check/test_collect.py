@@ -35,7 +35,9 @@ class Server(FakeWire):
         self.agent = replace(AGENT, name=name, address=Address("http", host or f"{name}.example.org", 4646))
         self._is_leader, self._indexes = name == "leader", list(indexes)
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply:
         index = self._indexes.pop(0) if len(self._indexes) > 1 else self._indexes[0]
         self.requests.append((path, seconds))
         raft = {name: str(index) for name in ("last_log_index", "commit_index", "applied_index")}

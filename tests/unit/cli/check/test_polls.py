@@ -49,7 +49,9 @@ class BlockedWire(FakeWire):
         super().__init__(replies)
         self._blocked, self._end = blocked, end
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         if path in self._blocked:
             self._end.wait(PATIENCE)
         return super().get(path, seconds, body_limit)
@@ -58,7 +60,9 @@ class BlockedWire(FakeWire):
 class BrokenWire(FakeWire):
     """A wire that raises an exception, which a wire must not do."""
 
-    def get(self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Reply | Failure:
+    def get(
+        self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Reply | Failure:
         raise RuntimeError("hidden")
 
 

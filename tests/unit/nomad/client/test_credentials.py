@@ -58,7 +58,7 @@ def later() -> float:
 
 def test_file_is_read_once_for_all_agents(token_file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     reads = count()
-    monkeypatch.setattr(token_form, "read_token", lambda _: f"read {next(reads)}")
+    monkeypatch.setattr(token_form, "read_token", lambda *_: f"read {next(reads)}")
     shared = SharedCredentials(token_seconds=PATIENCE)
 
     assert {shared.token(token_file, later()) for _ in range(100)} == {"read 0"}

@@ -52,7 +52,9 @@ def test_source_applies_to_agents_with_its_role(roles: tuple[Role, ...], expecte
 def test_poll_is_sent_with_the_timeout_and_the_limits(source: Source[Any]) -> None:
     sent: list[tuple[str, float, int, bool]] = []
 
-    def send(path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False) -> Failure:
+    def send(
+        path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
+    ) -> Failure:
         sent.append((path.partition("?")[0], seconds, body_limit, accepts_gzip))
         return REFUSED
 
