@@ -20,6 +20,7 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, Reply, Source
+from nomad_exporter.nomad.sources.source import Poll
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 
@@ -62,11 +63,19 @@ def is_to_poll(snapshot: Snapshot, source: Source[Any]) -> bool:
 
 
 def poll(
-    source: Source[A], wire: Wire, clock: Clock, seconds: float, lateness: float = 0.0, previous: A | None = None
+    source: Source[A],
+    wire: Wire,
+    clock: Clock,
+    seconds: float,
+    lateness: float = 0.0,
+    previous: A | None = None,
+    *,
+    requests: Poll[A] | None = None,
 ) -> Reading[A]:
     """Poll ``source`` once, with a timeout of ``seconds`` for all its requests together, and return the reading.
 
     ``lateness`` is the time in seconds since the poll was due. ``previous`` is the newest answer of the source.
+    ``requests`` replaces ``source.poll``, for a source whose requests depend on the configuration.
     """
     began = clock()
     closures_before = wire.closures
@@ -81,7 +90,8 @@ def poll(
             size += reply.transferred_size
         return reply
 
-    outcome = source.poll(get, clock, seconds, previous)
+    send_requests = requests or source.poll
+    outcome = send_requests(get, clock, seconds, previous)
     return Reading(
         source,
         outcome,

@@ -54,6 +54,8 @@ class Store(Generic[R]):
         self._is_stopped = False
         self.shared_names: frozenset[str] = frozenset()
         """The names that agents of several clusters have."""
+        self.clusters: frozenset[str] = frozenset()
+        """The names of the clusters that have agents."""
         self.replace(agents)
 
     def record(self, agent: Agent, reading: Reading[Any], *, use_former_leader: bool = False) -> tuple[Change, ...]:
@@ -138,6 +140,7 @@ class Store(Generic[R]):
         for cluster, name in self._entries:
             clusters_by_name.setdefault(name, []).append(cluster)
         self._clusters_by_name = clusters_by_name
+        self.clusters = frozenset(cluster for cluster, _ in self._entries)
         self.shared_names = frozenset(name for name, clusters in clusters_by_name.items() if len(clusters) > 1)
 
     def keep(self, sources: Collection[Source[Any]]) -> None:

@@ -297,6 +297,7 @@ class Exporter:
             fleet_state=self._change_log.fleet_state,
             discoveries=self._discoveries,
             own_agent=config.own_agent,
+            are_jobs_switched_off=config.jobs.is_switched_off,
         )
 
     def _next_fleet_state(self, known: FleetState, now: Instant) -> FleetState:

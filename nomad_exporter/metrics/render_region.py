@@ -16,9 +16,9 @@ _HOUR = 3600.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RenderedListing:
-    """The rendered sample lines of one ``answer`` about a region."""
+    """The rendered sample lines of the ``judgement`` of one listing."""
 
-    answer: object
+    judgement: object
     metrics: SubjectMetrics[Any, Any]
     region_chunks: Chunks
     item_chunks: Mapping[Hashable, Chunks]
@@ -30,25 +30,27 @@ class RenderedListing:
 
 def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> RenderedListing:
     """Render as many items of a listing as the budget allows. Reuse the lines of the items that have not changed."""
-    # When the budget begins a new hour, it must admit the items of an unchanged answer again.
-    if previous and previous.answer is listing.answer and not previous.budget.is_over(listing.answered):
-        return previous
     metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
+    if previous and previous.metrics is not metrics:
+        previous = None  # A reload has changed the families.
+    # When the budget begins a new hour, it must admit the items of an unchanged judgement again.
+    if previous and previous.judgement is listing.judgement and not previous.budget.is_over(listing.answered):
+        return previous
     budget: Budget[Hashable] = Budget(metrics.items_per_hour, _HOUR)
     old_chunks: Mapping[Hashable, Chunks] = {}
     if previous:
         budget = previous.budget
         old_chunks = previous.item_chunks
-    identities = {item: metrics.item_identity(item) for item in metrics.items(listing.answer)}
+    identities = {item: metrics.item_identity(item) for item in metrics.items(listing.judgement)}
     budget = budget.admit(identities.values(), listing.answered)
     item_chunks = {}
     for item, identity in identities.items():
         if identity in budget.admitted:
             item_chunks[item] = old_chunks.get(item) or _render_item(listing, item)
     return RenderedListing(
-        answer=listing.answer,
+        judgement=listing.judgement,
         metrics=metrics,
-        region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.answer), ""),
+        region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), ""),
         item_chunks=item_chunks,
         budget=budget,
         omitted={listing.subject.source.name: len(identities) - len(item_chunks)},

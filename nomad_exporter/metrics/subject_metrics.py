@@ -8,8 +8,8 @@ from typing import Any, Generic, TypeVar
 
 from nomad_exporter.metrics.family import Family, T
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.nomad.sources import A
 
+J = TypeVar("J")
 Item = TypeVar("Item", bound=Hashable)
 
 
@@ -22,14 +22,14 @@ class InRegion(Generic[T]):
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
-class SubjectMetrics(Generic[A, Item]):
-    """How the answers about one subject become series."""
+class SubjectMetrics(Generic[J, Item]):
+    """How the answers about one subject become series. A subject that is judged has its judgement as the answer."""
 
-    region_families: tuple[Family[InRegion[A]], ...]
+    region_families: tuple[Family[InRegion[J]], ...]
     """The families about the answer as a whole, such as the number of nodes."""
     item_families: tuple[Family[InRegion[Item]], ...]
     """The families about each item, such as the status of a node."""
-    items: Callable[[A], Iterable[Item]]
+    items: Callable[[J], Iterable[Item]]
     """Returns the items of an answer. An item that equals an item of the previous answer is not rendered again."""
     item_labels: Callable[[RegionKey, Item], str]
     """Returns the formatted labels that come first in every series about an item."""

@@ -37,6 +37,8 @@ class Listing(Generic[A]):
     requested: Instant
     answered: Instant
     server: AskedServer
+    judgement: Any = None
+    """What ``subject.judge`` has made of the answer. The store sets this field."""
 
     def is_fresh(self, now: Instant) -> bool:
         """Return whether the answer is recent enough to be shown."""

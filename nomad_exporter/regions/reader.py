@@ -65,6 +65,7 @@ class RegionReader:
                 target=subject.timeout,
             )
             for subject in self.regions.subjects
+            if subject.covers(region)
         ]
 
     def can_read(self, region: RegionKey, source: Source[Any]) -> bool:
@@ -109,7 +110,8 @@ class RegionReader:
             return None
         source = subject.source
         previous = self._previous_answer(server, region, source)
-        reading = poll(source, wire, self.clock, subject.timeout, lateness, previous)
+        requests = subject.requests(server) if subject.requests else None
+        reading = poll(source, wire, self.clock, subject.timeout, lateness, previous, requests=requests)
         log_poll(server.agent, reading)
         answer = reading.outcome
         if isinstance(answer, Failure):

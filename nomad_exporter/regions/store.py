@@ -51,13 +51,19 @@ class RegionStore(Generic[R]):
         """The enabled subjects."""
         return tuple(self._subjects.values())
 
+    def is_read(self, region: RegionKey, source: Source[Any]) -> bool:
+        """Return whether the subject of this source is enabled for a region."""
+        subject = self._subjects.get(source)
+        return subject is not None and subject.covers(region)
+
     def configure(self, subjects: Iterable[Subject[Any, Any]]) -> None:
-        """Replace the subjects. Discard the listings of disabled subjects, and annotate the other listings again."""
+        """Replace the subjects. Discard the listings of disabled subjects, and judge the other listings again."""
         with self._lock:
             self._subjects = {subject.source: subject for subject in subjects if subject.is_enabled}
             for (region, source), entry in tuple(self._entries.items()):
-                if source in self._subjects:
-                    self._put(replace(entry.listing, subject=self._subjects[source]))
+                subject = self._subjects.get(source)
+                if subject and subject.covers(region):
+                    self._put(replace(entry.listing, subject=subject))
                 else:
                     del self._entries[region, source]
 
@@ -73,7 +79,7 @@ class RegionStore(Generic[R]):
         """
         with self._lock:
             subject = self._subjects.get(reading.source)
-            if subject is None:
+            if subject is None or not subject.covers(region):
                 return None
             newest = self.get(region, reading.source)
             if newest and reading.began.since(newest.requested) < 0:
@@ -81,12 +87,15 @@ class RegionStore(Generic[R]):
             return self._put(Listing(region, subject, reading.outcome, reading.began, reading.ended, server))
 
     def _put(self, listing: Listing[Any]) -> RegionEntry[R]:
-        """Annotate, render and keep a listing. The caller holds the lock."""
-        key = (listing.region, listing.subject.source)
-        annotated = replace(listing, answer=listing.subject.annotate(listing.region, listing.answer))
+        """Annotate, judge, render and keep a listing. The caller holds the lock."""
+        subject = listing.subject
+        key = (listing.region, subject.source)
         previous = self._entries.get(key)
-        rendered = self._render(annotated, previous.rendered if previous else None)
-        entry = RegionEntry(annotated, rendered)
+        answer = subject.annotate(listing.region, listing.answer)
+        judgement = subject.judge(answer, previous.listing.judgement if previous else None, listing.requested.wall)
+        judged = replace(listing, answer=answer, judgement=judgement)
+        rendered = self._render(judged, previous.rendered if previous else None)
+        entry = RegionEntry(judged, rendered)
         self._entries[key] = entry
         return entry
 

@@ -14,8 +14,11 @@ from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.regions.jobs.source import JOBS
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.verdicts.jobs.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
 from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.web.region_jobs import all_regions, region_jobs
 
 Entries = tuple[Entry[Rendered], ...]
 """Agents as the store holds them: each with its snapshot and its rendered metrics."""
@@ -43,6 +46,19 @@ class Site:
     discoveries: Sequence[Discovery] = ()
     own_agent: str = ""
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
+    are_jobs_switched_off: bool = False
+    """Whether the user has switched jobs off, rather than not switched them on."""
+
+    def jobs(self, now: Instant) -> list[RegionJobs]:
+        """Return what is known about the jobs of every region. The cost does not depend on the number of jobs."""
+        not_read = SWITCHED_OFF if self.are_jobs_switched_off else NOT_SWITCHED_ON
+        known = []
+        for region in all_regions(self.store, self.discoveries):
+            if self.regions.is_read(region, JOBS):
+                known.append(region_jobs(region, self.store, self.regions, now))
+            else:
+                known.append(RegionJobs(region, not_read))
+        return known
 
     def discoveries_of(self, clusters: Collection[str]) -> list[Discovery]:
         """Return the discoveries of these clusters, or all discoveries if ``clusters`` is empty."""

@@ -29,9 +29,13 @@ class Answer(Protocol):
 
 
 A = TypeVar("A", bound=Answer)
+T = TypeVar("T")
 
 Get = Callable[[str, float], A | Failure]
 """Sends ``GET path`` with a timeout in seconds, and decodes the reply."""
+
+Poll = Callable[[Send, Clock, float, A | None], A | Failure]
+"""Sends all requests of one poll. The arguments are those of ``Source.poll``."""
 
 
 class TooMany(ValueError):
@@ -97,19 +101,27 @@ class Source(Generic[A]):
 
     def read(self, reply: Reply) -> A | Failure:
         """Return the answer in a reply, or the failure that its status or its body means."""
-        if reply.status not in self.statuses:
+        return read_reply(reply, self.decode, self.statuses)
+
+
+def read_reply(reply: Reply, decode: Callable[[Reply], T], statuses: Collection[int]) -> T | Failure:
+    """Return a reply decoded by ``decode``, or the failure that its status or its body means.
+
+    Only a reply with one of the ``statuses`` is decoded. ``decode`` may raise what ``Source.decode`` may raise.
+    """
+    if reply.status not in statuses:
+        return classify_status(reply)
+    try:
+        return decode(reply)
+    except TooMany as error:
+        return Failure(FailureReason.TOO_LARGE, str(error))
+    except NoLeader:
+        return Failure(FailureReason.STATUS, "the server knows no leader", is_leaderless=True)
+    except ERRORS as error:
+        if reply.status != 200:
+            # An accepted status such as 500 can also come with an error message instead of the JSON.
             return classify_status(reply)
-        try:
-            return self.decode(reply)
-        except TooMany as error:
-            return Failure(FailureReason.TOO_LARGE, str(error))
-        except NoLeader:
-            return Failure(FailureReason.STATUS, "the server knows no leader", is_leaderless=True)
-        except ERRORS as error:
-            if reply.status != 200:
-                # An accepted status such as 500 can also come with an error message instead of the JSON.
-                return classify_status(reply)
-            return Failure(FailureReason.DECODE, _describe_decode_error(error))
+        return Failure(FailureReason.DECODE, _describe_decode_error(error))
 
 
 def _describe_decode_error(error: Exception) -> str:

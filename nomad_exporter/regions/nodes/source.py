@@ -18,6 +18,7 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources.source import Get, NoLeader, Source, TooMany
+from nomad_exporter.regions.headers import decode_index, has_leader
 from nomad_exporter.regions.nodes.model import (
     NODE_STATUSES,
     Node,
@@ -55,7 +56,6 @@ class _Node(msgspec.Struct, rename="pascal"):
 _BODY = Decoder(list[msgspec.Raw])
 _NODE = Decoder(_Node)
 _ELIGIBILITIES = {"eligible": True, "ineligible": False}
-_INDEX_DIGITS = 20  # A Raft index has 64 bits.
 
 
 def decode(reply: Reply) -> Nodes:
@@ -82,21 +82,11 @@ def _decode_list(reply: Reply) -> Nodes:
             nodes[node.id] = node
     return Nodes(
         tuple(nodes.values()),
-        index=_decode_index(reply),
+        index=decode_index(reply),
         next_token=reply.headers.get(b"x-nomad-nexttoken", b"").decode("latin-1"),
         invalid_fields=tuple(decoder.invalid_fields),
-        has_leader=reply.headers.get(b"x-nomad-knownleader") != b"false",
+        has_leader=has_leader(reply),
     )
-
-
-def _decode_index(reply: Reply) -> int | None:
-    """Return the Raft index in the headers, if there is one. Raises a ValueError that does not quote the header."""
-    header = reply.headers.get(b"x-nomad-index", b"").strip()
-    if not header:
-        return None
-    if not header.isdigit() or len(header) > _INDEX_DIGITS:
-        raise ValueError("header X-Nomad-Index is not a number")
-    return int(header)
 
 
 def _decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:

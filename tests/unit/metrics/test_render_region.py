@@ -21,7 +21,8 @@ def node(number, status="ready"):
 
 def listing(*nodes, seconds=0.0, items_per_hour=100):
     (subject,) = region_store(metrics=replace(NODE_METRICS, items_per_hour=items_per_hour)).subjects
-    return Listing(RegionKey("default", "global"), subject, Nodes(nodes), NOW + seconds, NOW + seconds, ANY_SERVER)
+    answer = Nodes(nodes)
+    return Listing(RegionKey("default", "global"), subject, answer, NOW + seconds, NOW + seconds, ANY_SERVER, answer)
 
 
 def test_only_changed_nodes_are_rendered_again():

@@ -1,0 +1,184 @@
+"""Joins the answers of all endpoints into one ``Job`` for each listed job."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from nomad_exporter.regions.jobs.details import Details
+from nomad_exporter.regions.jobs.endpoints.fields import shown
+from nomad_exporter.regions.jobs.endpoints.job_list import JobList, ListedJob, Summary
+from nomad_exporter.regions.jobs.model import Group, Job, JobKey, JobKind, PlacementReason
+from nomad_exporter.regions.jobs.outcomes import has_mixed_results, outcome_of
+from nomad_exporter.regions.jobs.runs import Earlier, sum_up_runs
+from nomad_exporter.regions.jobs.topics import JobFacts, may_miss_nodes, runs_that_need_ending
+
+_NO_ALLOCATIONS = Summary()
+
+
+@dataclass(frozen=True, slots=True)
+class Answers:
+    """The answers of all endpoints in one read."""
+
+    job_list: JobList
+    details: Details
+    facts: JobFacts
+
+
+@dataclass(frozen=True, slots=True)
+class Memory:
+    """What a read leaves for the next read."""
+
+    answers: Answers | None = None
+    jobs: Mapping[JobKey, Job] = field(default_factory=dict)
+
+
+def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Job]:
+    """Return the jobs at the Unix time ``now``. A job or a mapping that has not changed stays the same object."""
+    if before.answers and not _has_changed(before.answers, answers):
+        return before.jobs
+    jobs = {}
+    for key, listed in answers.job_list.jobs.items():
+        scale = answers.facts.scales.of(listed)
+        if scale and scale.is_purged:
+            continue
+        job = _assemble_job(listed, answers, before, now)
+        old = before.jobs.get(key)
+        jobs[key] = old if old == job and old is not None else job
+    if jobs == before.jobs:
+        return before.jobs
+    return jobs
+
+
+def _has_changed(old: Answers, new: Answers) -> bool:
+    return (
+        new.job_list is not old.job_list
+        or new.facts.has_changed
+        or new.details.deployments is not old.details.deployments
+        or new.details.placement_reasons != old.details.placement_reasons
+        or new.details.access.keys() != old.details.access.keys()
+    )
+
+
+def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: float) -> Job:
+    namespace = listed.key.namespace
+    job = Job(
+        key=listed.key,
+        kind=listed.kind,
+        type=listed.type,
+        status=listed.status,
+        is_stopped=listed.is_stopped,
+        node_pool=listed.node_pool,
+        meta=listed.meta,
+        is_read=namespace in answers.details.access,
+        has_details=answers.details.covers(namespace),
+    )
+    match listed.kind:
+        case JobKind.SERVICE:
+            return _with_counts(job, listed, answers)
+        case JobKind.SYSTEM:
+            return _with_missing_nodes(_with_counts(job, listed, answers), listed, answers)
+        case JobKind.BATCH:
+            return _with_outcome(job, listed, answers)
+        case JobKind.PERIODIC:
+            return _with_runs(job, listed, answers, _earlier(listed, before), now)
+        case JobKind.PARAMETERIZED:
+            return job
+
+
+def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
+    """Return a service or a system job with its groups and its deployment."""
+    scale = answers.facts.scales.of(listed)
+    if scale is None:
+        groups = tuple(replace(_group(name, [listed], answers), running=None) for name in sorted(listed.summaries))
+        return replace(job, groups=groups, is_read=False)
+    # The names come from the counts, because the summaries keep groups that the job no longer has.
+    groups = tuple(
+        replace(
+            _group(name, [listed], answers),
+            wanted=counts.desired if job.kind is JobKind.SERVICE else None,
+            running=counts.running,
+            unhealthy=counts.unhealthy,
+        )
+        for name, counts in sorted(scale.groups.items())
+    )
+    deployment = answers.details.deployments.of(listed) if job.has_details else None
+    return replace(job, groups=groups, deployment=deployment)
+
+
+def _with_missing_nodes(job: Job, listed: ListedJob, answers: Answers) -> Job:
+    if not job.has_details or job.is_stopped:
+        return job
+    if not may_miss_nodes(listed):
+        return replace(job, missing_nodes=())
+    missing_nodes = answers.facts.missing_nodes.of(listed)
+    return replace(job, missing_nodes=missing_nodes, is_read=job.is_read and missing_nodes is not None)
+
+
+def _with_outcome(job: Job, listed: ListedJob, answers: Answers) -> Job:
+    ending = answers.facts.endings.of(listed)
+    lacks_ending = job.has_details and has_mixed_results(listed) and ending is None
+    return replace(
+        job,
+        groups=tuple(_group(name, [listed], answers) for name in sorted(listed.summaries)),
+        outcome=outcome_of(listed, ending),
+        is_read=job.is_read and not lacks_ending,
+    )
+
+
+def _with_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
+    runs = answers.job_list.runs.get(listed.key, ())
+    active_runs = [run for run in runs if not run.has_ended]
+    names = {name for run in active_runs for name in run.summaries}
+    schedule = answers.facts.schedules.of(listed)
+    endings = answers.facts.endings
+    lacks_details = False
+    if job.has_details and not job.is_stopped:
+        lacks_details = schedule is None or any(
+            endings.of(run) is None for run in runs_that_need_ending(runs, schedule)
+        )
+    return replace(
+        job,
+        groups=tuple(_group(name, active_runs, answers) for name in sorted(names)),
+        runs=sum_up_runs(listed, runs, endings, earlier, now),
+        schedule=schedule,
+        is_read=job.is_read and not lacks_details,
+    )
+
+
+def _earlier(listed: ListedJob, before: Memory) -> Earlier | None:
+    """Return a periodic job as the previous read saw it. A job that was purged and registered again is a new job."""
+    old_job = before.jobs.get(listed.key)
+    if before.answers is None or old_job is None or old_job.runs is None:
+        return None
+    old_listed = before.answers.job_list.jobs[listed.key]
+    if old_listed.create_index != listed.create_index:
+        return None
+    return Earlier(old_listed, old_job.runs)
+
+
+def _group(name: str, owners: Sequence[ListedJob], answers: Answers) -> Group:
+    """Return a group with the sums of the summaries of its ``owners``: one job, or the active runs of a job."""
+    running = 0
+    starting = 0
+    queued = 0
+    disconnected = 0
+    placement_reason: PlacementReason | None = None
+    for owner in owners:
+        summary = owner.summaries.get(name, _NO_ALLOCATIONS)
+        running += max(0, summary.running)
+        starting += max(0, summary.starting)
+        disconnected += max(0, summary.unknown)
+        if summary.queued > 0 and not owner.is_stopped:
+            queued += summary.queued
+            placement_reason = answers.details.placement_reasons.get((owner.key, name), placement_reason)
+    return Group(
+        name=shown(name),
+        running=running,
+        starting=starting,
+        queued=queued,
+        disconnected=disconnected,
+        placement_reason=placement_reason,
+    )

@@ -1,0 +1,157 @@
+"""``/v1/deployments``: the newest deployment of each job, unless that deployment has succeeded."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+
+import msgspec
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.regions.headers import decode_index
+from nomad_exporter.regions.jobs.endpoints.fields import Count, Nanoseconds, escape, job_key, to_seconds
+from nomad_exporter.regions.jobs.endpoints.job_list import ListedJob
+from nomad_exporter.regions.jobs.model import Capability, Deployment, DeploymentStatus, JobKey
+from nomad_exporter.regions.jobs.session import Request
+
+_PATH = "/v1/deployments"
+_NOT_FINISHED = 'Status != "successful" and Status != "cancelled"'
+
+DEPLOYMENTS_INDEX = Request(f"{_PATH}?namespace=*&per_page=1", Capability.READ_JOB, decode_index)
+"""The Raft index of all deployments. The request is denied only if the token has ``read-job`` in no namespace."""
+
+_STATUSES = {
+    "initializing": DeploymentStatus.RUNNING,
+    "running": DeploymentStatus.RUNNING,
+    "paused": DeploymentStatus.PAUSED,
+    "pending": DeploymentStatus.WAITING_FOR_REGION,
+    "blocked": DeploymentStatus.WAITING_FOR_REGION,
+    "unblocking": DeploymentStatus.WAITING_FOR_REGION,
+    "failed": DeploymentStatus.FAILED,
+}
+
+_ROLLING_BACK = " - rolling back to job version"
+
+
+class ListedDeployment(Struct, frozen=True, kw_only=True, gc=False):
+    """A deployment, with the Raft indexes that tie it to a version of its job."""
+
+    deployment: Deployment
+    job_create_index: int
+    job_spec_index: int
+    modify_index: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Deployments:
+    """The newest deployment of each job, among those that have neither succeeded nor been cancelled."""
+
+    by_job: Mapping[JobKey, ListedDeployment] = field(default_factory=dict)
+    index: int | None = None
+    namespaces: frozenset[str] = frozenset()
+    """The namespaces in which the token was known to have ``read-job`` when the list was read."""
+
+    def of(self, job: ListedJob) -> Deployment | None:
+        """Return the deployment that explains the current version of a job, if there is one."""
+        listed = self.by_job.get(job.key)
+        if listed is None or listed.job_create_index != job.create_index:
+            return None
+        deployment = listed.deployment
+        if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index < job.spec_index:
+            return None
+        # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
+        if deployment.status is DeploymentStatus.ROLLED_BACK and listed.modify_index < job.spec_index:
+            return None
+        return deployment
+
+
+def access_request(namespace: str) -> Request[int | None]:
+    """Return a cheap request that is denied unless the token has ``read-job`` in this namespace."""
+    return Request(f"{_PATH}?namespace={escape(namespace)}&prefix=00000000", Capability.READ_JOB, decode_index)
+
+
+def deployments_request(namespaces: frozenset[str], previous: Deployments, now: float) -> Request[Deployments]:
+    """Return the request for the deployments, which is sent at the Unix time ``now``."""
+    path = f"{_PATH}?namespace=*&filter={escape(_NOT_FINISHED)}"
+    return Request(path, Capability.READ_JOB, partial(_decode, namespaces, previous, now), is_long=True)
+
+
+class _GroupState(Struct, gc=False, rename="pascal"):
+    desired_total: Count = 0
+    desired_canaries: Count = 0
+    healthy_allocs: Count = 0
+    promoted: bool = False
+    auto_promote: bool = False
+    progress_deadline: Nanoseconds = 0
+
+
+class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+    namespace: str
+    job_id: str = msgspec.field(name="JobID")
+    status: str
+    status_description: str = ""
+    job_version: Count = 0
+    task_groups: dict[str, _GroupState] | None = None
+    job_create_index: int = 0
+    job_spec_modify_index: int = 0
+    create_index: int = 0
+    modify_index: int = 0
+    modify_time: Nanoseconds = 0
+
+
+_BODY = Decoder(list[_Entry])
+
+
+def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply: Reply) -> Deployments:
+    entries = [entry for entry in _BODY.decode(reply.body) if entry.status in _STATUSES]
+    entries.sort(key=lambda entry: entry.create_index)
+    newest = {job_key(entry.namespace, entry.job_id): entry for entry in entries}
+    by_job = {key: _listed(entry, previous.by_job.get(key), now) for key, entry in newest.items()}
+    return Deployments(by_job=by_job, index=decode_index(reply), namespaces=namespaces)
+
+
+def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> ListedDeployment:
+    groups = (entry.task_groups or {}).values()
+    deployment = Deployment(
+        status=_status(entry, groups),
+        version=entry.job_version,
+        wanted=sum(group.desired_total for group in groups),
+        healthy=sum(group.healthy_allocs for group in groups),
+        last_change=_last_change(entry, before, now),
+        progress_deadline=to_seconds(max((group.progress_deadline for group in groups), default=0)),
+    )
+    return ListedDeployment(
+        deployment=deployment,
+        job_create_index=entry.job_create_index,
+        job_spec_index=entry.job_spec_modify_index,
+        modify_index=entry.modify_index,
+    )
+
+
+def _status(entry: _Entry, groups: Collection[_GroupState]) -> DeploymentStatus:
+    status = _STATUSES[entry.status]
+    if status is DeploymentStatus.FAILED and _ROLLING_BACK in entry.status_description:
+        return DeploymentStatus.ROLLED_BACK
+    if status is DeploymentStatus.RUNNING and _awaits_promotion(groups):
+        return DeploymentStatus.AWAITING_PROMOTION
+    return status
+
+
+def _awaits_promotion(groups: Collection[_GroupState]) -> bool:
+    """Return whether all canaries are healthy, and Nomad will not promote them by itself."""
+    unpromoted = [group for group in groups if group.desired_canaries > 0 and not group.promoted]
+    if all(group.auto_promote for group in unpromoted):
+        return False
+    return all(group.healthy_allocs >= group.desired_canaries for group in unpromoted)
+
+
+def _last_change(entry: _Entry, before: ListedDeployment | None, now: float) -> float:
+    if entry.modify_time > 0:
+        return to_seconds(entry.modify_time)
+    # Before Nomad 1.9.2, a deployment has no times.
+    if before and before.modify_index == entry.modify_index:
+        return before.deployment.last_change
+    return now

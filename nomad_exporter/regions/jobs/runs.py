@@ -1,0 +1,89 @@
+"""Sums up the runs of a periodic job, and keeps their newest results after Nomad has collected the runs as garbage."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from nomad_exporter.regions.jobs.endpoints.allocations import Ending
+from nomad_exporter.regions.jobs.endpoints.job_list import ListedJob
+from nomad_exporter.regions.jobs.facts import Facts
+from nomad_exporter.regions.jobs.model import Outcome, Runs
+from nomad_exporter.regions.jobs.outcomes import launch_time, outcome_of
+
+
+class Earlier(NamedTuple):
+    """A periodic job at the previous read."""
+
+    job: ListedJob
+    runs: Runs
+
+
+def sum_up_runs(
+    job: ListedJob, runs: Sequence[ListedJob], endings: Facts[Ending], earlier: Earlier | None, now: float
+) -> Runs:
+    """Return what the listed ``runs`` of a job and the ``earlier`` read show together, at the Unix time ``now``."""
+    outcomes = _remembered_outcomes(earlier)
+    outcomes.update({launch_time(run): outcome_of(run, endings.of(run)) for run in runs})
+    active = [launch_time(run) for run in runs if not run.has_ended]
+    last_launch = max(outcomes, default=None)
+
+    idle_times = [job.submitted, last_launch or 0.0, _end_of_newest_run(runs, endings)]
+    if earlier:
+        idle_times.append(earlier.runs.idle_since)
+    if _may_have_missed_launch(job, runs, earlier):
+        idle_times.append(now)
+    return Runs(
+        active=len(active),
+        oldest_active=min(active, default=None),
+        last_launch=last_launch,
+        last_success=_newest(outcomes, Outcome.SUCCESS),
+        last_failure=_newest(outcomes, Outcome.FAILURE),
+        last_unclear=_newest(outcomes, Outcome.UNCLEAR),
+        idle_since=max(idle_times),
+    )
+
+
+def _remembered_outcomes(earlier: Earlier | None) -> dict[float, Outcome | None]:
+    """Return the outcomes that the previous read knew, by the time of the launch."""
+    if earlier is None:
+        return {}
+    runs = earlier.runs
+    known = (
+        (runs.last_launch, Outcome.UNCLEAR),  # If this run was active and is gone now, nobody has seen its end.
+        (runs.last_unclear, Outcome.UNCLEAR),
+        (runs.last_failure, Outcome.FAILURE),
+        (runs.last_success, Outcome.SUCCESS),
+    )
+    return {launch: outcome for launch, outcome in known if launch is not None}
+
+
+def _newest(outcomes: Mapping[float, Outcome | None], wanted: Outcome) -> float | None:
+    return max((launch for launch, outcome in outcomes.items() if outcome is wanted), default=None)
+
+
+def _end_of_newest_run(runs: Sequence[ListedJob], endings: Facts[Ending]) -> float:
+    """Return the latest time at which the newest run can have ended, or 0 if its allocations were not read."""
+    if not runs:
+        return 0.0
+    fact = endings.by_job.get(max(runs, key=launch_time).key)
+    if fact is None or fact.value is None:
+        return 0.0
+    return fact.value.ended or fact.first_read.wall
+
+
+def _may_have_missed_launch(job: ListedJob, runs: Sequence[ListedJob], earlier: Earlier | None) -> bool:
+    """Return whether a launch until now may be unknown to the exporter, or may rightly have been left out."""
+    if earlier is None:
+        if job.launches <= len(runs):
+            return False
+        # Nomad collects the oldest runs first, but never an active run. So newer runs than that may be gone.
+        return not runs or not max(runs, key=launch_time).has_ended
+    # A job that was reverted to an enabled version has the old time of that version.
+    if job.spec_index != earlier.job.spec_index and job.submitted <= earlier.job.submitted:
+        return True
+    last_launch = earlier.runs.last_launch or 0.0
+    if any(launch_time(run) > last_launch for run in runs):
+        return False
+    was_active_run_collected = earlier.runs.active > 0 and not runs
+    return job.launches > earlier.job.launches or was_active_run_collected
