@@ -22,6 +22,7 @@ scrape_configs:
 
 rule_files:
   - ../prometheus/nomad.rules.yml
+  - ../prometheus/nomad-jobs.rules.yml
   - ../prometheus/nomad-workloads.rules.yml
 
 alerting:

@@ -15,15 +15,16 @@ SCRAPE_SECONDS = 30.0
 """A usual scrape interval in production."""
 
 MAX_SECONDS = 25 * 60.0
-"""The time in production until every alert about a lasting fault fires, except that about different versions."""
+"""The time in production until every alert about a lasting fault fires, except those about versions and promotions."""
 
-RULE_FILES = ("nomad.rules.yml", "nomad-workloads.rules.yml")
-"""The rules for the metrics of the exporter, and those for Nomad's own telemetry."""
+RULE_FILES = ("nomad.rules.yml", "nomad-jobs.rules.yml", "nomad-workloads.rules.yml")
+"""The rules for agents and clusters, those for the state of jobs, and those for Nomad's own telemetry."""
 
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 _DURATION = re.compile(
-    r"(?P<before>\[|offset |^ +(?:for|keep_firing_for): )(?P<number>\d+)(?P<unit>[smhd])(?=\]|\)|$)", re.MULTILINE
+    r"(?P<before>\[|offset |^ +(?:for|keep_firing_for|interval): )(?P<number>\d+)(?P<unit>[smhd])(?=\]|\)|$)",
+    re.MULTILINE,
 )
 
 

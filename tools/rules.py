@@ -12,12 +12,15 @@ from typing import Any
 import yaml
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
-"""The rules for the metrics of the exporter."""
+"""The rules for the exporter's metrics about agents, clusters and itself."""
 
 WORKLOAD_RULES = RULES.with_name("nomad-workloads.rules.yml")
 """The rules for Nomad's own telemetry."""
 
-FILES = (RULES, WORKLOAD_RULES)
+JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
+"""The rules for the state of jobs, as the exporter judges it."""
+
+FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
 
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""

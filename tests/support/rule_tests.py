@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import json
 import os
 import re
@@ -42,6 +43,8 @@ class RuleTest:
     firing: Mapping[float, Firing]
     rules: Path = RULES
     """The same for all tests of a run."""
+    step: float = STEP
+    """Minutes between scrapes, and between evaluations. The same for all tests of a run."""
 
 
 def run_rule_tests(tests: Iterable[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]:
@@ -54,10 +57,11 @@ def run_rule_tests(tests: Iterable[RuleTest], folder: Path) -> Mapping[str, Sequ
 
 def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]:
     numbered = {f"t{number}": test for number, test in enumerate(tests)}
+    step = tests[0].step
     content = {
-        "interval": f"{round(60 * STEP)}s",
+        "interval": f"{round(60 * step)}s",
         "input_series": [
-            {"series": _in_world(key, world), "values": _values(segments)}
+            {"series": _in_world(key, world), "values": _values(segments, step)}
             for world, test in numbered.items()
             for key, segments in test.series.items()
         ],
@@ -77,7 +81,7 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
 
 def _run_promtool(test: Mapping[str, object], folder: Path, rules: Path) -> tuple[bool, str]:
     """Run one test, and return whether it passed, and the output."""
-    interval = f"{round(60 * STEP)}s"
+    interval = test["interval"]
     file = folder / "rules_test.yml"
     # YAML includes JSON.
     file.write_text(json.dumps({"rule_files": [str(rules)], "evaluation_interval": interval, "tests": [test]}))
@@ -93,8 +97,8 @@ def _in_world(key: str, world: str) -> str:
     return re.sub(r'\b(job|nomad_cluster)="', rf"\g<0>{world} ", key)
 
 
-def _values(segments: Sequence[Segment]) -> str:
-    numbers = [(value, round(minutes / STEP)) for value, minutes in segments]
+def _values(segments: Sequence[Segment], step: float = STEP) -> str:
+    numbers = [(value, round(minutes / step)) for value, minutes in segments]
     return " ".join(_segment(value, number) for value, number in numbers if number or value == "stale")
 
 
@@ -273,11 +277,27 @@ def _part(segments: Sequence[Segment], begin: float, end: float) -> list[Segment
 
 def alert_texts(series: Series, alert: str, minute: float, folder: Path, rules: Path = RULES) -> Mapping[str, str]:
     """Return the annotations of the first alert with this name that is firing at a minute."""
+    _, annotations = firing_alerts(series, [alert], minute, folder, rules)[0]
+    return annotations
+
+
+def firing_alerts(
+    series: Series, names: Iterable[str], minute: float, folder: Path, rules: Path = RULES
+) -> list[tuple[Mapping[str, str], Mapping[str, str]]]:
+    """Return the labels and the annotations of the alerts with these names that are firing at a minute."""
     test = {
         "interval": f"{round(60 * STEP)}s",
         "input_series": [{"series": key, "values": _values(segments)} for key, segments in series.items()],
-        "alert_rule_test": [{"alertname": alert, "eval_time": f"{round(minute * 60)}s", "exp_alerts": []}],
+        "alert_rule_test": [
+            {"alertname": name, "eval_time": f"{round(minute * 60)}s", "exp_alerts": []} for name in names
+        ],
     }
     # promtool shows the texts of an alert only if it expects another one.
     _, output = _run_promtool(test, folder, rules)
-    return dict(re.findall(r'[{ ](\w+)="(.*?)"[,}]', output.partition("Annotations:")[2]))
+    found = re.findall(r"Labels:(.*)\n\s*Annotations:(.*)", output)
+    return [(_parse_labels(labels), _parse_labels(annotations)) for labels, annotations in found]
+
+
+def _parse_labels(text: str) -> Mapping[str, str]:
+    """Return the names and values that promtool has printed. Go quotes a string as Python does."""
+    return {name: ast.literal_eval(value) for name, value in re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', text)}

@@ -2,8 +2,9 @@
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
 {{- $rules := .Files.Get "files/nomad.rules.yml" | fromYaml -}}
+{{- $jobs := .Files.Get "files/nomad-jobs.rules.yml" | fromYaml -}}
 {{- $workloads := .Files.Get "files/nomad-workloads.rules.yml" | fromYaml -}}
-{{- $_ := set $rules "groups" (concat $rules.groups $workloads.groups) -}}
+{{- $_ := set $rules "groups" (concat $rules.groups $jobs.groups $workloads.groups) -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $values.alerts) -}}
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
