@@ -9,19 +9,22 @@ from nomad_exporter.config.model import build_config
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
+from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.nomad.sources import SOURCES, Source
 from tests.support.settings import settings
 
 _SUBJECTS = subjects(build_config(settings(), agents=()))
+_JOB_METRICS = job_metrics(())
+_SUBJECT_METRICS = dict.fromkeys((*(subject.metrics for subject in _SUBJECTS), _JOB_METRICS))
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
 """The sources about an agent, followed by the sources about a region."""
 
 FAMILIES: tuple[Family[Any], ...] = (
     *(family for table in CATALOGUE for family in table),
-    *(family for subject in _SUBJECTS for family in subject.metrics.families),
+    *(family for metrics in _SUBJECT_METRICS for family in metrics.families),
 )
 """The families about agents, clusters and discovery, followed by the families of the subjects of regions."""
 
@@ -32,12 +35,14 @@ _NOT_ABOUT_AN_AGENT = (
     *DISCOVERY,
     OMITTED_FAMILIES,
     OMITTED_TARGETS,
-    *(family for subject in _SUBJECTS for family in subject.metrics.region_families),
+    *(family for metrics in _SUBJECT_METRICS for family in metrics.region_families),
 )
 
 
 def all_labels(family: Family[Any]) -> tuple[str, ...]:
-    """Return the names of all labels of a family, including those of the agent or the node that it is about."""
+    """Return the names of all labels of a family, including those of the agent, node or job that it is about."""
     if family in _NOT_ABOUT_AN_AGENT:
         return family.labels
+    if family in _JOB_METRICS.item_families:
+        return (*JOB_LABELS, *family.labels)
     return ("agent", "nomad_cluster", *family.labels)

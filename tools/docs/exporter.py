@@ -14,6 +14,7 @@ from nomad_exporter.metrics.family import Family
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS
+from nomad_exporter.verdicts.jobs.states import JOB_STATES
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES
@@ -132,6 +133,12 @@ def _statuses(remedy: ReasonRow) -> str:
 
 def _explain(meaning: str, remedy: str) -> str:
     return split_sentences(mark_code(f"{meaning}\n\n**What to do:** {remedy}\n"))
+
+
+def job_states() -> str:
+    """Return a table of the states of jobs."""
+    rows = [(f"`{state}`", code_list(row.conditions), mark_code(row.meaning)) for state, row in JOB_STATES.items()]
+    return format_table(("State", "Condition", "Meaning"), rows)
 
 
 def paths() -> str:

@@ -16,7 +16,7 @@ from typing import Any
 import yaml
 
 from tools.docs.alerts import alerts
-from tools.docs.exporter import failure_reasons, limits, metrics, paths, settings, verdict_reasons
+from tools.docs.exporter import failure_reasons, job_states, limits, metrics, paths, settings, verdict_reasons
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
 from tools.docs.simulator import faults, incidents
@@ -52,6 +52,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
     "performance.md": {"limits": limits},
     "metrics.md": {"metrics": metrics},
+    "jobs.md": {"states": job_states},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
     "runbooks.md": {"alerts": alerts},
     "demo.md": {"faults": faults, "incidents": incidents},

@@ -22,10 +22,12 @@ from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
 from nomad_exporter.metrics.families.transitions import CHANGES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
+from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
 from nomad_exporter.regions.nodes.model import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
+from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -136,6 +138,8 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_agent_verdict_reason{reason="*"}': VerdictReason,
     'nomad_agent_verdict_reason{verdict="*"}': Question,
     'nomad_cluster_clients{state="*"}': COUNTED_STATES,
+    'nomad_cluster_jobs{condition="*"}': Condition,
+    'nomad_cluster_jobs_capability{capability="*"}': Capability,
     'nomad_cluster_nodes{eligible="*"}': ("true", "false"),
     'nomad_cluster_servers{state="*"}': COUNTED_STATES,
     'nomad_cluster_state{state="*"}': ClusterStatus,
@@ -144,6 +148,12 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_exporter_discovery_refused_agents{reason="*"}': Refusal,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
     'nomad_exporter_polls_total{source="*"}': [source.name for source in ALL_SOURCES],
+    'nomad_job_deployment_status{status="*"}': DeploymentStatus,
+    'nomad_job_info{kind="*"}': JobKind,
+    'nomad_job_periodic_last_result_timestamp_seconds{result="*"}': (Outcome.SUCCESS, Outcome.FAILURE),
+    'nomad_job_placement_failure{reason="*"}': PlacementReason,
+    'nomad_job_state{condition="*"}': Condition,
+    'nomad_job_state{state="*"}': JobState,
     'nomad_node_status{status="*"}': NODE_STATUSES,
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 
 
@@ -53,3 +55,144 @@ class JobState(StrEnum):
     RUN_HANGS = "run_hangs"
 
     UNREAD = "unread"
+
+
+@dataclass(frozen=True, slots=True)
+class StateRow:
+    """What a state means, and what to do about it, in plain sentences."""
+
+    conditions: tuple[Condition, ...]
+    """The conditions that a job in this state can have."""
+    meaning: str
+    advice: str = ""
+    """The beginning of the remedy, to which a verdict adds a command. Empty if there is nothing to do."""
+
+
+_OK = (Condition.OK,)
+_DOWN = (Condition.DOWN,)
+_DEGRADED = (Condition.DEGRADED,)
+_FAULTY = (Condition.FAULTY,)
+_BY_COUNTS = (Condition.DOWN, Condition.STARTING, Condition.DEGRADED, Condition.FAULTY)
+
+JOB_STATES: Mapping[JobState, StateRow] = {
+    JobState.RUNNING: StateRow(
+        _OK,
+        "A service runs all its allocations, a system job runs and is not known to be missing on a node, or a batch "
+        "job has not ended yet.",
+    ),
+    JobState.DEPLOYING: StateRow(
+        _OK,
+        "A deployment is in progress, or waits for another region. While it is in progress, allocations may be "
+        "missing as long as every task group runs.",
+    ),
+    JobState.AWAITING_PROMOTION: StateRow(
+        _OK,
+        "The job runs, and its healthy canaries wait for promotion.",
+        "Check the canaries, and then promote them:",
+    ),
+    JobState.DEPLOYMENT_PAUSED: StateRow(
+        _OK,
+        "The job runs, and somebody has paused its deployment.",
+        "Resume the deployment (nomad deployment resume), or end it (nomad deployment fail).",
+    ),
+    JobState.ROLLED_BACK: StateRow(
+        _OK,
+        "The job runs, but not in the version that was submitted last. That deployment has failed, and Nomad has "
+        "reverted the job.",
+        "Find out why the allocations of the failed version did not become healthy before you submit it again.",
+    ),
+    JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
+    JobState.SCALED_TO_ZERO: StateRow(_OK, "The count of every task group is 0."),
+    JobState.SUCCEEDED: StateRow(_OK, "A batch job, or the last run of a periodic job that has ended, has succeeded."),
+    JobState.ENDED: StateRow(
+        _OK,
+        "A batch job or the last run has ended, and the result is unclear. The run was stopped, or it has both failed "
+        "and completed allocations, which were not read.",
+    ),
+    JobState.SCHEDULED: StateRow(
+        _OK, "No result of a periodic job is known. No run has ended yet, or Nomad has collected the runs as garbage."
+    ),
+    JobState.DISABLED: StateRow(_OK, "The schedule of a periodic job is switched off."),
+    JobState.PARAMETERIZED: StateRow(_OK, "The job runs only when it is dispatched. Its runs are not judged."),
+    JobState.GIVEN_UP: StateRow(
+        _DOWN,
+        "A service runs nowhere, and Nomad does not replace its allocations any more.",
+        "The job does not recover by itself. Find out why its allocations ended, fix the cause, and run the job again.",
+    ),
+    JobState.UNPLACEABLE: StateRow(
+        _BY_COUNTS,
+        "Nomad finds no client for an allocation. A batch job or a run has this state only while nothing else of "
+        "that task group runs or starts.",
+        "Add or free a suitable client, or change what the job asks for. Nomad then places the allocations by itself.",
+    ),
+    JobState.DISCONNECTED: StateRow(
+        _BY_COUNTS,
+        "Allocations are on a disconnected client, and no replacement runs. They may still run there.",
+        "Check the client and its network (nomad node status). The allocations may still run there.",
+    ),
+    JobState.NOT_RUNNING: StateRow(
+        _DOWN,
+        "A task group has no running and no starting allocation.",
+        "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up.",
+    ),
+    JobState.STARTING: StateRow(
+        (Condition.STARTING,),
+        "A task group has no running allocation, but an allocation is starting or waits for the restart of a task.",
+        "If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
+    ),
+    JobState.PARTLY_RUNNING: StateRow(
+        _DEGRADED,
+        "A service runs fewer allocations than it should, and not all missing allocations are starting.",
+        "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up.",
+    ),
+    JobState.REPLACING: StateRow(
+        _DEGRADED,
+        "A service runs fewer allocations than it should, and all missing allocations are starting, as in a drain.",
+        "If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
+    ),
+    JobState.MISSING_ON_NODE: StateRow(
+        _DEGRADED,
+        "The allocation of a system job has failed on a node, and was not replaced.",
+        "Nomad does not reschedule system jobs. Find out why the allocation failed, fix the cause, and run the job "
+        "again.",
+    ),
+    JobState.UNHEALTHY: StateRow(
+        _BY_COUNTS,
+        "Allocations did not become healthy when they started, and no deployment is known. Without read-job, a failed "
+        "deployment looks like this.",
+        "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",
+    ),
+    JobState.DEPLOYMENT_STUCK: StateRow(
+        _BY_COUNTS,
+        "A deployment has not changed for two minutes longer than its progress_deadline, or for twelve minutes if it "
+        "has no deadline.",
+        "Find out what the deployment waits for. To end it, use nomad deployment fail.",
+    ),
+    JobState.DEPLOYMENT_FAILED: StateRow(
+        _BY_COUNTS,
+        "The deployment of the current version has failed, and the job was not reverted.",
+        "Nomad does not continue the deployment. Submit a fixed version, or revert the job (nomad job revert).",
+    ),
+    JobState.FAILED: StateRow(
+        _FAULTY,
+        "A batch job has failed, or a run of a periodic job has failed and no later run has succeeded.",
+        "Read the logs of the failed allocation before Nomad collects it as garbage.",
+    ),
+    JobState.OVERDUE: StateRow(
+        _FAULTY,
+        "A periodic job was not launched within two minutes of its due time.",
+        "Check that the region has a leader, and read the leader's log. To launch a run now:",
+    ),
+    JobState.RUN_HANGS: StateRow(
+        _FAULTY,
+        "A run of a periodic job with prohibit_overlap is still active two minutes after the next launch was due.",
+        "Nomad launches no further run until this run ends. If the run hangs, stop the run, and not the periodic job.",
+    ),
+    JobState.UNREAD: StateRow(
+        (Condition.UNKNOWN,),
+        "Facts about the job were not read, and the other facts show no fault.",
+        "If this lasts, check that the exporter's token has the capability read-job-scaling in the job's namespace, "
+        "and read the exporter's log.",
+    ),
+}
+"""The meaning of every state. The documentation's table of states is generated from it."""

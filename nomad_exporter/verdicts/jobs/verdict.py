@@ -6,8 +6,11 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from nomad_exporter.base.text import printable
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
+from nomad_exporter.verdicts.jobs.deployments import describe_deployment
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
+from nomad_exporter.verdicts.jobs.texts import join_causes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,6 +35,11 @@ class JobVerdict:
         """Whether the job needs no attention. That includes a job that was stopped on purpose."""
         return self.condition is Condition.OK
 
+    @property
+    def summary(self) -> str:
+        """The finding and the cause, as a fragment: ``0 of 2 running; Nomad has given up``."""
+        return join_causes(self.finding, self.cause)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class JudgedJob:
@@ -46,6 +54,18 @@ class JudgedJob:
     is_since_first_read: bool = False
     """Whether the job was in this condition when the exporter first read it, so the condition may be older."""
 
+    @property
+    def message(self) -> str:
+        """The verdict as a sentence, such as "shop/payments: 0 of 2 running; Nomad has given up"."""
+        return f"{printable(str(self.job.key))}: {self.verdict.summary}."
+
+    @property
+    def deployment_note(self) -> str:
+        """A fragment about the job's deployment, or an empty text if none is known or the job is stopped."""
+        if self.job.deployment is None or self.job.is_stopped:
+            return ""
+        return describe_deployment(self.job.deployment, is_stuck=self.verdict.state is JobState.DEPLOYMENT_STUCK)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class JudgedJobs:
@@ -57,3 +77,9 @@ class JudgedJobs:
     """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
     counts: Mapping[Condition, int]
     """The number of jobs in each condition, zeros included."""
+    critical: tuple[str, ...] = ()
+    """The patterns that have selected the critical jobs."""
+    judged_at: float = -math.inf
+    """The Unix timestamp at which the verdicts were last examined one by one."""
+    valid_until: float = math.inf
+    """The Unix timestamp at which the first verdict expires."""

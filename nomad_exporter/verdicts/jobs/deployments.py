@@ -1,0 +1,52 @@
+"""The deployment of a job: when it is stuck, and how it is described."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+
+from nomad_exporter.regions.jobs.model import Deployment, DeploymentStatus
+from nomad_exporter.verdicts.jobs.texts import format_time
+
+DEFAULT_PROGRESS_DEADLINE = 600.0
+"""Nomad's default, in seconds. It stands in for a deadline that the job has switched off."""
+
+STUCK_GRACE = 120.0
+"""The seconds beyond the progress deadline in which Nomad can still fail the deployment by itself."""
+
+_DESCRIPTIONS: Mapping[DeploymentStatus, str] = {
+    DeploymentStatus.RUNNING: "version {version} is being deployed, {healthy}",
+    DeploymentStatus.AWAITING_PROMOTION: "the canaries of version {version} wait for promotion since {time}",
+    DeploymentStatus.PAUSED: "the deployment of version {version} is paused, {healthy}",
+    DeploymentStatus.WAITING_FOR_REGION: "the deployment of version {version} waits for another region",
+    DeploymentStatus.FAILED: "the deployment of version {version} has failed, {healthy}",
+    DeploymentStatus.ROLLED_BACK: "the deployment of version {version} has failed and was rolled back",
+}
+_STUCK = "the deployment of version {version} is stuck since {time}, {healthy}"
+
+
+def progress_expected_by(deployment: Deployment) -> float:
+    """Return the time by which a rolling update should have made its next step."""
+    return deployment.last_change + (deployment.progress_deadline or DEFAULT_PROGRESS_DEADLINE) + STUCK_GRACE
+
+
+def is_stuck(deployment: Deployment, now: float) -> bool:
+    """Return whether a deployment is running, but has not changed for too long."""
+    return deployment.status is DeploymentStatus.RUNNING and now >= progress_expected_by(deployment)
+
+
+def next_change(deployment: Deployment | None, now: float) -> float:
+    """Return the time at which an unchanged deployment may be judged differently."""
+    if deployment is None or now >= progress_expected_by(deployment):
+        return math.inf
+    return progress_expected_by(deployment)
+
+
+def describe_deployment(deployment: Deployment, *, is_stuck: bool = False) -> str:
+    """Return a fragment such as ``the deployment of version 3 has failed, 1 of 2 healthy``."""
+    template = _STUCK if is_stuck else _DESCRIPTIONS[deployment.status]
+    return template.format(
+        version=deployment.version,
+        healthy=f"{deployment.healthy} of {deployment.wanted} healthy",
+        time=format_time(deployment.last_change),
+    )

@@ -1,0 +1,79 @@
+"""Judges all jobs of a region after a read, at a cost in proportion to what has changed."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import replace
+from fnmatch import fnmatchcase
+
+from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
+from nomad_exporter.verdicts.jobs.judge import judge_job
+from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
+
+_RANKS: Mapping[Condition, int] = {condition: rank for rank, condition in enumerate(Condition)}
+
+
+def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | None, now: float) -> JudgedJobs:
+    """Return the verdicts about ``jobs``, and reuse those of ``previous`` that still hold.
+
+    Return ``previous`` itself if it is about the same ``jobs`` and no verdict has expired. ``critical`` are shell
+    patterns over ``namespace/ID``.
+    """
+    if previous is None or previous.jobs.obstacle:
+        by_key = {key: _judge_new(critical, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
+        return _summarize(critical, jobs, by_key, now)
+
+    # A reload can change the patterns. After a step of the clock back, a deadline that had passed may lie ahead again.
+    can_reuse = critical == previous.critical and now >= previous.judged_at
+    if can_reuse and jobs.by_key is previous.jobs.by_key and now < previous.valid_until:
+        return previous if jobs is previous.jobs else replace(previous, jobs=jobs)
+
+    by_key = {}
+    for key, job in jobs.by_key.items():
+        old = previous.by_key.get(key)
+        if old is None:
+            by_key[key] = _judge_new(critical, job, now, is_first_read=False)
+        elif can_reuse and old.job is job and now < old.verdict.valid_until:
+            by_key[key] = old
+        else:
+            by_key[key] = _follow(old, _judge_new(critical, job, now, is_first_read=False))
+    return _summarize(critical, jobs, by_key, now)
+
+
+def _judge_new(critical: tuple[str, ...], job: Job, now: float, *, is_first_read: bool) -> JudgedJob:
+    return JudgedJob(
+        job=job,
+        verdict=judge_job(job, now),
+        is_critical=any(fnmatchcase(str(job.key), pattern) for pattern in critical),
+        since=now,
+        is_since_first_read=is_first_read,
+    )
+
+
+def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
+    """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
+    if (new.job, new.verdict, new.is_critical) == (old.job, old.verdict, old.is_critical):
+        return old
+    if new.verdict.condition is old.verdict.condition:
+        return replace(new, since=old.since, is_since_first_read=old.is_since_first_read)
+    # While the job was unread, it may have been in its new condition already.
+    return replace(new, is_since_first_read=old.verdict.condition is Condition.UNKNOWN)
+
+
+def _summarize(critical: tuple[str, ...], jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:
+    not_ok = [judged for judged in by_key.values() if judged.verdict.condition is not Condition.OK]
+    not_ok.sort(key=lambda judged: (_RANKS[judged.verdict.condition], judged.job.key))
+    counts = Counter(judged.verdict.condition for judged in not_ok)
+    counts[Condition.OK] = len(by_key) - len(not_ok)
+    return JudgedJobs(
+        jobs=jobs,
+        by_key=by_key,
+        not_ok=tuple(not_ok),
+        counts={condition: counts[condition] for condition in Condition},
+        critical=critical,
+        judged_at=now,
+        valid_until=min((judged.verdict.valid_until for judged in by_key.values()), default=math.inf),
+    )
