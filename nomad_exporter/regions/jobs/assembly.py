@@ -25,6 +25,7 @@ class Answers:
     job_list: JobList
     details: Details
     facts: JobFacts
+    eligible_nodes: frozenset[str] | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +47,9 @@ def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Jo
             continue
         job = _assemble_job(listed, answers, before, now)
         old = before.jobs.get(key)
-        jobs[key] = old if old == job and old is not None else job
+        if old is not None and old == job:
+            job = old
+        jobs[key] = job
     if jobs == before.jobs:
         return before.jobs
     return jobs
@@ -56,6 +59,7 @@ def _has_changed(old: Answers, new: Answers) -> bool:
     return (
         new.job_list is not old.job_list
         or new.facts.has_changed
+        or new.eligible_nodes != old.eligible_nodes
         or new.details.deployments is not old.details.deployments
         or new.details.placement_reasons != old.details.placement_reasons
         or new.details.access.keys() != old.details.access.keys()
@@ -113,8 +117,13 @@ def _with_missing_nodes(job: Job, listed: ListedJob, answers: Answers) -> Job:
         return job
     if not may_miss_nodes(listed):
         return replace(job, missing_nodes=())
-    missing_nodes = answers.facts.missing_nodes.of(listed)
-    return replace(job, missing_nodes=missing_nodes, is_read=job.is_read and missing_nodes is not None)
+    failed_on = answers.facts.missing_nodes.of(listed)
+    if failed_on is None:
+        return replace(job, is_read=False)
+    # A failed allocation stays as it is when its node is drained or removed.
+    eligible = answers.eligible_nodes
+    names = [name for node_id, name in failed_on.items() if eligible is None or node_id in eligible]
+    return replace(job, missing_nodes=tuple(sorted(names)))
 
 
 def _with_outcome(job: Job, listed: ListedJob, answers: Answers) -> Job:

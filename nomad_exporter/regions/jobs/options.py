@@ -19,6 +19,8 @@ class JobOptions:
     """If set, jobs with another ID are only listed, and count as not read."""
     only_namespace: str = ""
     """If set, jobs in other namespaces are only listed, and count as not read."""
+    eligible_nodes: frozenset[str] | None = None
+    """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

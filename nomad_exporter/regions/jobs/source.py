@@ -115,7 +115,7 @@ def _read_rest(session: Session, options: JobOptions, job_list: JobList, before:
     if isinstance(details, Failure):
         return details
     facts = read_job_facts(session, selected, job_list, details, before.facts if before else JobFacts())
-    return Answers(job_list, details, facts)
+    return Answers(job_list, details, facts, options.eligible_nodes)
 
 
 def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:

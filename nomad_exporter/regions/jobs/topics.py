@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.regions.jobs.details import Details
@@ -37,7 +37,7 @@ _SCALES: Topic[Scale] = Topic(
 )
 _SCHEDULES: Topic[Schedule] = Topic(request=schedule_request, revision=lambda job: job.spec_index)
 _ENDINGS: Topic[Ending] = Topic(request=ending_request, revision=_any_change)
-_MISSING_NODES: Topic[tuple[str, ...]] = Topic(request=missing_nodes_request, revision=_any_change)
+_MISSING_NODES: Topic[Mapping[str, str]] = Topic(request=missing_nodes_request, revision=_any_change)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,7 +47,7 @@ class JobFacts:
     scales: Facts[Scale] = NO_FACTS
     schedules: Facts[Schedule] = NO_FACTS
     endings: Facts[Ending] = NO_FACTS
-    missing_nodes: Facts[tuple[str, ...]] = NO_FACTS
+    missing_nodes: Facts[Mapping[str, str]] = NO_FACTS
 
     @property
     def has_changed(self) -> bool:

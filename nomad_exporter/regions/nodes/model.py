@@ -89,6 +89,11 @@ class Nodes:
         return {(status, eligible): tally[status, eligible] for status in NODE_STATUSES for eligible in (True, False)}
 
     @cached_property
+    def eligible_ids(self) -> frozenset[str]:
+        """The IDs of the nodes on which Nomad may place allocations."""
+        return frozenset(node.id for node in self.listed if node.status == "ready" and node.eligible)
+
+    @cached_property
     def lost(self) -> tuple[str, ...]:
         """The names of the current nodes that are lost."""
         return tuple(node.name for node in self.current if node.is_lost)

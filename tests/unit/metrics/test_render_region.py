@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import cache
 
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render_region import render_listing
@@ -19,8 +20,14 @@ def node(number, status="ready"):
     return Node(str(number), f"c{number}", status=status)
 
 
-def listing(*nodes, seconds=0.0, items_per_hour=100):
+@cache
+def subject_with(items_per_hour):
     (subject,) = region_store(metrics=replace(NODE_METRICS, items_per_hour=items_per_hour)).subjects
+    return subject
+
+
+def listing(*nodes, seconds=0.0, items_per_hour=100):
+    subject = subject_with(items_per_hour)
     answer = Nodes(nodes)
     return Listing(RegionKey("default", "global"), subject, answer, NOW + seconds, NOW + seconds, ANY_SERVER, answer)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import msgspec
 from msgspec import Struct
@@ -45,8 +45,8 @@ def ending_request(job: ListedJob) -> Request[Ending]:
     return Request(path, Capability.READ_JOB, decode, is_long=True)
 
 
-def missing_nodes_request(job: ListedJob) -> Request[tuple[str, ...]]:
-    """Return the request for the names of the nodes on which a system job has failed."""
+def missing_nodes_request(job: ListedJob) -> Request[Mapping[str, str]]:
+    """Return the request for the nodes on which a system job has failed. The answer has their names by their IDs."""
     # Unlike the endpoint of the job, this list can leave out the states of tasks, which are four fifths of its size.
     expression = f'JobID == "{_filter_text(job.id)}"'
     path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
@@ -83,13 +83,12 @@ def _ending(last_attempts: Sequence[_Allocation]) -> Ending:
     return Ending(Outcome.UNCLEAR, ended)
 
 
-def _decode_missing_nodes(reply: Reply) -> tuple[str, ...]:
-    names = {
-        shown(allocation.node_name or allocation.node_id[:8])
+def _decode_missing_nodes(reply: Reply) -> Mapping[str, str]:
+    return {
+        allocation.node_id: shown(allocation.node_name or allocation.node_id[:8])
         for allocation in _newest_on_each_node(_BODY.decode(reply.body))
         if allocation.client_status == "failed" and allocation.desired_status == "run"
     }
-    return tuple(sorted(names))
 
 
 def _newest_on_each_node(allocations: Sequence[_Allocation]) -> list[_Allocation]:
