@@ -12,6 +12,7 @@ from nomad_exporter.config.quoting import mask_unless_word, suggest
 
 _SECRET_FLAGS = {
     "--nomad.http-auth": "set NOMAD_HTTP_AUTH",
+    "--nomad.jobs-token": "use --nomad.jobs-token-file",
     "--nomad.token": "use --nomad.token-file, or set NOMAD_TOKEN",
     "--token": "use --nomad.token-file, or set NOMAD_TOKEN",
 }

@@ -69,8 +69,9 @@ def _check_config(config: Config, file: File) -> int:
     from nomad_exporter.config.credentials import check_credentials
     from nomad_exporter.config.web_current import load_web_config
 
-    token_warnings = check_credentials(config.agents, file.agents)
-    token_warnings += check_credentials([seed.agent for seed in config.seeds], file.seeds)
+    check = partial(check_credentials, with_jobs_token=not config.jobs.is_switched_off)
+    token_warnings = check(config.agents, file.agents)
+    token_warnings += check([seed.agent for seed in config.seeds], file.seeds)
     web = load_web_config(config.server.web_config_file)
     print_warnings(config.warnings)
     print_warnings(dict.fromkeys(token_warnings))  # An agent and a seed can share a token file.
@@ -79,8 +80,12 @@ def _check_config(config: Config, file: File) -> int:
     regions = [f"the region of {seed.agent.address}" for seed in config.seeds]
     agents = [f"{agent.name} at {agent.address}" for agent in config.agents]
     addresses = ", ".join(map(str, config.server.listen))
-    summary = f"monitoring {format_list(regions + agents)}; serving on {addresses}"
-    click.echo(printable(f"Configuration is valid: {summary}."))
+    activities = [f"monitoring {format_list(regions + agents)}"]
+    if config.jobs.clusters:
+        clusters = [f"cluster {cluster}" for cluster in sorted(config.jobs.clusters)]
+        activities.append(f"reading the jobs of {format_list(clusters)}")
+    activities.append(f"serving on {addresses}")
+    click.echo(printable(f"Configuration is valid: {'; '.join(activities)}."))
     return 0
 
 

@@ -27,16 +27,19 @@ class _TrialRead(NamedTuple):
     arguments: tuple[Any, ...]
 
 
-def check_credentials(agents: Sequence[Agent], entries: Sequence[AgentEntries] | None = None) -> list[str]:
+def check_credentials(
+    agents: Sequence[Agent], entries: Sequence[AgentEntries] | None = None, *, with_jobs_token: bool = False
+) -> list[str]:
     """Read each credential file of ``agents`` once, and return warnings about the files.
 
     ``entries`` are the entries of the same agents in the configuration file, if the file lists them.
+    The jobs token is read only ``with_jobs_token``, because its file must not fail a check that is not about jobs.
     Raises ConfigError or DocumentError, which name the setting whose file cannot be used.
     """
     done: set[_TrialRead] = set()
     warnings = []
     for index, agent in enumerate(agents):
-        for trial in _trial_reads_of(agent):
+        for trial in _trial_reads_of(agent, with_jobs_token=with_jobs_token):
             if trial in done:
                 continue
             done.add(trial)
@@ -44,17 +47,20 @@ def check_credentials(agents: Sequence[Agent], entries: Sequence[AgentEntries] |
                 content = trial.load(*trial.arguments)
             except CredentialError as error:
                 raise _blame_setting(error, trial, entries[index] if entries else {}) from None
-            if trial.field == "token_file":
+            if trial.load is token_form.read_token:
                 warning = token_warning(str(content))
                 if warning:
-                    warnings.append(f"{agent.credentials.token_file} {warning}")
+                    warnings.append(f"{trial.arguments[0]} {warning}")
     return warnings
 
 
-def _trial_reads_of(agent: Agent) -> Iterator[_TrialRead]:
+def _trial_reads_of(agent: Agent, *, with_jobs_token: bool) -> Iterator[_TrialRead]:
     """Yield a trial read for each credential file that the polls of ``agent`` use."""
     if agent.credentials.token_file:
         yield _TrialRead("token_file", token_form.read_token, (agent.credentials.token_file,))
+    jobs_token_file = agent.credentials.jobs_token_file
+    if jobs_token_file and with_jobs_token:
+        yield _TrialRead("jobs_token_file", token_form.read_token, (jobs_token_file, "jobs_token_file"))
     if agent.address.scheme != "https":
         return
     files = agent.tls

@@ -149,7 +149,15 @@ def _read_item(item: Node, defaults: Mapping[str, Node], known_keys: Set[str]) -
     if "address" not in entries:
         item.fail("must have an address")
     inherited = {key: node for key, node in defaults.items() if _OVERRIDDEN_BY.get(key) not in entries}
+    # The default jobs token belongs with the default token. An agent that replaces that token is probably in another
+    # cluster, whose servers must not receive the jobs token of this cluster.
+    if _has_token(defaults) and _has_token(entries):
+        inherited.pop("jobs_token_file", None)
     return inherited | entries
+
+
+def _has_token(entries: AgentEntries) -> bool:
+    return "token" in entries or "token_file" in entries
 
 
 def parse_value(field: str, node: Node) -> Any:

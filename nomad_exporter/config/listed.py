@@ -80,7 +80,7 @@ def _reject_conflicting_seeds(seeds: Sequence[Seed], listed: Sequence[AgentEntri
         # This compares all fields except the agent, which includes allow, filter and servers_only.
         has_same_selection = replace(seed, agent=first.agent) == first
         if not (has_same_credentials and has_same_selection):
-            problem = f"must have the token, allow, filter and servers_only of {first.agent.address}"
+            problem = f"must have the tokens, allow, filter and servers_only of {first.agent.address}"
             entries["address"].fail(f"{problem}, unless the two set different clusters or regions")
 
 

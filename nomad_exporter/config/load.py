@@ -67,7 +67,10 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         config = build_config(settings, monitored.agents, all_warnings, monitored.seeds)
     except ConfigError as error:
         raise locate(error, raw, file) from None
-    return replace(config, own_agent=monitored.own_agent, file=raw.file, keys=file.keys)
+    job_warnings = tuple(warnings.about_unused_job_settings(settings, config.jobs, raw, file))
+    return replace(
+        config, warnings=config.warnings + job_warnings, own_agent=monitored.own_agent, file=raw.file, keys=file.keys
+    )
 
 
 @_without_garbage_collection()

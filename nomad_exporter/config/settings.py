@@ -343,7 +343,7 @@ class Settings:
     )
     critical_jobs: tuple[str, ...] = _repeated(
         "verdict.critical-jobs",
-        "Jobs whose alerts are critical, as namespace/ID with * and ?; repeatable.",
+        "Shell pattern of namespace/ID for jobs with critical alerts; repeatable.",
         parsers.job_pattern,
         metavar="PATTERN",
         has_check_flag=False,

@@ -9,10 +9,12 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.config.file import AgentEntries
+from nomad_exporter.config.errors import ConfigError
+from nomad_exporter.config.file import AgentEntries, File
+from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.parsers import agent_url
 from nomad_exporter.config.quoting import suggest
-from nomad_exporter.config.raw import RawSettings
+from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import (
     AGENT,
     DISCOVER,
@@ -131,6 +133,16 @@ def about_exposed_credentials(agents: Sequence[Agent], seeds: Sequence[Seed]) ->
     if unverified:
         problem = "is sent to any server, as skip_verify is set; set ca_file instead"
         yield f"token or password for {format_list(unverified)} {problem}"
+
+
+def about_unused_job_settings(settings: Settings, jobs: JobsConfig, raw: RawSettings, file: File) -> Iterator[str]:
+    """Yield a warning for each setting about jobs if no jobs are read, unless the user has switched them off."""
+    if jobs.clusters or jobs.is_switched_off:
+        return
+    for field in ("jobs_interval", "jobs_meta", "critical_jobs"):
+        if getattr(settings, field):
+            problem = ConfigError(field, "has no effect, because jobs are not monitored; set {}", "jobs")
+            yield str(locate(problem, raw, file))
 
 
 def _find_token_problem(credentials: Credentials) -> str:

@@ -17,15 +17,17 @@ COMMANDS = [[], *([name] for name in entry.COMMANDS)]
 
 def flags_in_help(command):
     text = CliRunner().invoke(entry.command(), [*command, "--help"]).output
-    flags = re.findall(r"^  (?:-h, )?(--\S+)(?: \S+)?(?:  |$)", text, re.MULTILINE)
+    terms = re.findall(r"^  (?:-h, )?(--\S+(?: / --\S+)?)(?: \S+)?(?:  |$)", text, re.MULTILINE)
+    flags = [flag for term in terms for flag in term.split(" / ")]
     assert "--help" in flags
     return flags
 
 
 def test_man_page_has_the_flags_of_every_help():
     page = render_man_page(date(2026, 1, 1)).replace(r"\-", "-")
+    terms = " ".join(re.findall(r"\\fB(.*?)\\fR", page))
 
-    assert re.findall(r"\\fB.*?(--[\w.-]+)", page) == [flag for command in COMMANDS for flag in flags_in_help(command)]
+    assert re.findall(r"--[\w.-]+", terms) == [flag for command in COMMANDS for flag in flags_in_help(command)]
 
 
 def test_text_is_never_taken_for_roff():

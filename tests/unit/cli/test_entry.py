@@ -458,6 +458,12 @@ def test_config_check_prints_summary_and_starts_nothing(
     assert line == "Configuration is valid: monitoring n1 at http://nomad:4646; serving on :9441."
 
 
+def test_config_check_says_whose_jobs_are_read(capsys: pytest.CaptureFixture[str]) -> None:
+    command().main(["--config.check", "--nomad.discover", "--nomad.cluster=east"], standalone_mode=False)
+
+    assert "; reading the jobs of cluster east; " in only_line(capsys.readouterr().out)
+
+
 def test_help_lists_every_flag_and_every_default(capsys: pytest.CaptureFixture[str]) -> None:
     command().main(["--help"], standalone_mode=False)
 

@@ -53,6 +53,27 @@ def test_second_agent_on_the_command_line_is_refused(flag: str) -> None:
         read(flag, "http://a:4646", f"{flag}=http://b:4646")
 
 
+@pytest.mark.parametrize(
+    ("arguments", "variable", "value"),
+    [
+        ([], "", None),
+        ([], "true", True),
+        ([], "false", False),
+        (["--poll.jobs"], "false", True),
+        (["--no-poll.jobs"], "true", False),
+    ],
+)
+def test_switch_with_negation_has_three_values(
+    monkeypatch: pytest.MonkeyPatch, arguments: list[str], variable: str, value: bool | None
+) -> None:
+    monkeypatch.setenv("NOMAD_EXPORTER_POLL_JOBS", variable)
+
+    raw = read(*arguments)
+
+    assert raw.values["jobs"] is value
+    assert ("jobs" in raw.defaults) == (value is None)
+
+
 def test_same_agent_given_twice_is_one_agent() -> None:
     assert read("--nomad.agent-name", "a", "--nomad.agent-name=a").values["agent_name"] == "a"
 

@@ -92,7 +92,9 @@ def test_one_of_two_seeds_of_a_cluster_cannot_lose_allow(reload: Reload) -> None
     before = [seed(1, allow=ALLOW), seed(2, allow=ALLOW)]
     after = [seed(1, allow=ALLOW), seed(2)]
 
-    assert "must have the token, allow, filter and servers_only of" in reload({"discover": before}, {"discover": after})
+    assert "must have the tokens, allow, filter and servers_only of" in reload(
+        {"discover": before}, {"discover": after}
+    )
 
 
 @pytest.mark.parametrize(

@@ -37,6 +37,19 @@ def test_credential_without_verified_tls_stays_in_the_allowed_network(credential
         assert outcome(f"{scheme}://{host}:4646", allow=["10.0.0.0/24"], **settings) is Refusal.NOT_ALLOWED
 
 
+def test_only_servers_inherit_the_jobs_token():
+    both = replace(TOKEN, jobs_token_file=Path("t"))
+
+    assert outcome("https://10.0.0.9:4646", Role.SERVER, scheme="https", credentials=both).credentials == both
+    assert outcome("https://10.0.0.9:4646", Role.CLIENT, scheme="https", credentials=both).credentials == TOKEN
+
+
+def test_jobs_token_without_tls_stays_in_the_allowed_network():
+    credentials = Credentials(jobs_token_file=Path("t"))
+
+    assert outcome("http://10.0.0.9:4646", Role.SERVER, credentials=credentials) is Refusal.NOT_ALLOWED
+
+
 @pytest.mark.parametrize("name", [None, "localhost", "LocalHost", "127.0.0.1", "cli.east.nomad", "client.east.nomad"])
 @pytest.mark.parametrize("role", Role)
 def test_certificate_must_have_the_name_of_the_role(name, role):
