@@ -4,11 +4,17 @@
 discover:
   - address: https://10.0.0.1:4646
     cluster: production
-    # File with the ACL token; its policy needs agent:read and node:read, and should have nothing else.
+    # File with the ACL token; it needs deploy/nomad/policy.hcl, and should have nothing else.
     token_file: secrets/nomad-token
+    # A second token with deploy/nomad/jobs-policy.hcl, for deployments and schedules. Only servers receive it.
+    #jobs_token_file: secrets/nomad-jobs-token
     ca_file: tls/nomad-agent-ca.pem
     # Client certificate, required if the agents set verify_https_client.
     cert_file: tls/global-cli-nomad.pem
     key_file: tls/global-cli-nomad-key.pem
     # The only networks in which agents are contacted; required for a token without TLS.
     #allow: [10.0.0.0/16]
+
+# Discovery also monitors the jobs; see docs/jobs.md. To route their alerts by team, and to make some critical:
+#poll: {jobs_meta: [team]}
+#verdict: {critical_jobs: [shop/payments, "prod/*"]}

@@ -6,8 +6,10 @@
 
 # Settings of all agents. A setting of a single agent takes precedence.
 defaults:
-  # File with the ACL token; its policy needs agent:read and node:read. A changed file is read again.
+  # File with the ACL token; it needs deploy/nomad/policy.hcl. A changed file is read again.
   token_file: secrets/nomad-token
+  # A second token with deploy/nomad/jobs-policy.hcl, for deployments and schedules. Only servers receive it.
+  #jobs_token_file: secrets/nomad-jobs-token
   # CA certificates to verify the agents' certificates, for https addresses.
   ca_file: tls/nomad-agent-ca.pem
   # Client certificate, required if the agents set verify_https_client. Made by: nomad tls cert create -cli
@@ -43,7 +45,7 @@ agents:
     role: client
     region: global
 
-  # An agent of another cluster. Its token replaces the default token file.
+  # An agent of another cluster. Its token replaces the default token file and the default jobs token.
   - name: lab
     address: http://127.0.0.1:44646
     token: 3f1e2d4c-0000-4000-8000-000000000000
@@ -56,8 +58,14 @@ poll:
   health_interval: 5s
   # Also poll the leader's autopilot health. The policy of the leader's token then needs operator:read.
   autopilot: false
+  # Also monitor the jobs of each cluster. With discovery or a jobs token, this is the default.
+  jobs: true
+  # Interval between reads of the jobs.
+  jobs_interval: 30s
+  # Keys of a job's meta that become labels of nomad_job_meta, such as meta_team, for routing alerts.
+  jobs_meta: [team]
 
-# Thresholds of /health/live, /health/ready and /health/quorum.
+# Thresholds of /health/live, /health/ready and /health/quorum, and the choice of critical jobs.
 verdict:
   # Consecutive failed polls before an agent is considered not live.
   failure_threshold: 3
@@ -69,6 +77,8 @@ verdict:
   max_apply_lag: 1000
   # Trust gossip alone for servers that are not listed here. Gossip detects a failure after about half a minute.
   trust_gossip: false
+  # Jobs whose alerts are critical, as patterns of namespace/ID.
+  critical_jobs: [shop/payments, "prod/*"]
 
 web:
   listen_address: [":9441"]

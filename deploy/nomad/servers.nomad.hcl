@@ -54,7 +54,10 @@ job "nomad-exporter-servers" {
         change_mode   = "signal"
         change_signal = "SIGHUP"
         data          = <<-YAML
-          defaults: {token_file: ../secrets/token}
+          defaults:
+            token_file: ../secrets/token
+            #jobs_token_file: ../secrets/jobs-token
+          poll: {jobs: true}
           # Any server, and another in case the first is down at the start. Only the allowed network receives the token.
           discover:
             - {address: "http://10.0.0.1:4646", allow: [10.0.0.0/24], servers_only: true}
@@ -62,12 +65,20 @@ job "nomad-exporter-servers" {
         YAML
       }
 
-      # Without ACLs, remove this template, and token_file above.
+      # Without ACLs, remove this template, and defaults above.
       template {
         destination = "secrets/token"
         change_mode = "noop" # The exporter reads a changed token by itself.
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .token }}{{ end }}"
       }
+
+      # For deployments and schedules, store a token with jobs-policy.hcl as jobs_token in the same variable.
+      # Then uncomment this template, and jobs_token_file above.
+      #template {
+      #  destination = "secrets/jobs-token"
+      #  change_mode = "noop"
+      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .jobs_token }}{{ end }}"
+      #}
 
       resources {
         cpu    = 100

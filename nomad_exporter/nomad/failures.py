@@ -207,7 +207,8 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "The agent rejected the token, or the token lacks a permission.",
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
-        "operator:read for /v1/operator/autopilot/health. "
+        "operator:read for /v1/operator/autopilot/health, list-jobs for /v1/jobs, and read-job-scaling for the counts "
+        "of a job. If --nomad.jobs-token-file is set, jobs are read with that token. "
         "Then extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: Remedy(
@@ -230,7 +231,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
     ),
     FailureReason.PROTOCOL: Remedy(
         "The response is not valid HTTP, has a compression that the exporter did not ask for, or has a damaged gzip "
-        "stream. The exporter asks for gzip only for the list of nodes.",
+        "stream. The exporter asks for gzip only for the lists of a region, such as its nodes and jobs.",
         "Check what listens at the agent's address: Nomad's HTTP API has port 4646 by default. "
         "Then correct the address, or bypass a proxy that alters responses.",
     ),

@@ -83,11 +83,22 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
     shell.close()
 
 
-def test_printed_policy_is_that_of_the_repository() -> None:
-    [printed] = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
-    policy = (Path(__file__).parents[2] / "deploy/nomad/policy.hcl").read_text()
+def rules_of(policy: str) -> str:
+    """Return a policy of the repository without its comments."""
+    lines = (Path(__file__).parents[2] / "deploy/nomad" / policy).read_text().splitlines(keepends=True)
+    return "".join(line for line in lines if not line.startswith("#"))
 
-    assert printed.splitlines() == [line for line in policy.splitlines() if not line.startswith("#")]
+
+def test_printed_policies_are_those_of_the_repository() -> None:
+    printed = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
+
+    assert printed == [rules_of("policy.hcl"), rules_of("jobs-policy.hcl")]
+
+
+def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> None:
+    namespaces = re.findall(r"namespace .+?}", " ".join(rules_of("policy.hcl").split()))
+
+    assert namespaces == ['namespace "*" { capabilities = ["list-jobs", "read-job-scaling"] }']
 
 
 def test_steps_lead_to_mutual_tls(shell: Shell) -> None:
