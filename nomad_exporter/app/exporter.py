@@ -43,6 +43,7 @@ from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.server.uvicorn import CallSoon
+from nomad_exporter.verdicts.jobs.region import RegionJobs
 from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5
@@ -98,7 +99,9 @@ class Exporter:
         self.record_reload("configuration", is_successful=True)
         self._agents = Store(config.agents, render_agent)
         self._regions = RegionStore(render_listing)
-        self._change_log = ChangeLog(self._clock, self._next_fleet_state, request_check=self._hasten_verdicts)
+        self._change_log = ChangeLog(
+            self._clock, self._next_fleet_state, request_check=self._hasten_verdicts, jobs=self._known_jobs
+        )
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -303,6 +306,9 @@ class Exporter:
     def _next_fleet_state(self, known: FleetState, now: Instant) -> FleetState:
         fleet = [entry.snapshot for entry in self._agents.entries()]
         return next_state(known, fleet, self._agents.polled_clusters, now, self.site.thresholds)
+
+    def _known_jobs(self, now: Instant) -> list[RegionJobs]:
+        return self.site.jobs(now)
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)

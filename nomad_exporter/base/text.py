@@ -47,12 +47,19 @@ def shorten(items: Sequence[str], limit: int = MAX_LISTED) -> list[str]:
     return shown
 
 
-def format_list(items: Sequence[str], omitted: int = 0) -> str:
-    """Join the first ``MAX_LISTED`` items with commas, and count the remaining items, as in "a, b and 12 more".
+def truncate(text: str, limit: int) -> str:
+    """Return ``text`` with at most ``limit`` characters. A text that was cut ends with "…"."""
+    if len(text) <= limit:
+        return text
+    return f"{text[: limit - 1]}…"
+
+
+def format_list(items: Sequence[str], omitted: int = 0, *, limit: int = MAX_LISTED) -> str:
+    """Join the first ``limit`` items with commas, and count the remaining items, as in "a, b and 12 more".
 
     ``omitted`` is the number of further items that the caller has already left out of ``items``.
     """
-    shown = items[:MAX_LISTED]
+    shown = items[:limit]
     text = ", ".join(shown)
     remaining = len(items) - len(shown) + omitted
     if remaining:

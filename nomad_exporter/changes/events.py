@@ -1,6 +1,6 @@
 """Events: what happened to an agent or a cluster, as typed values.
 
-The log and the status page each derive their own text from an event.
+The log and the status page each derive their own text from an event. ``job_events.py`` has the events of jobs.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.events import Change
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.changes.job_events import AnyJobEvent, JobChange
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.quorum.state import VoterHealth
@@ -87,7 +88,7 @@ class CombinedEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OmittedEvents:
-    """An agent or a cluster had more events of one kind than the rate limit of the log allows."""
+    """An agent, a cluster or the jobs of a region had more events of one kind than the log's rate limit allows."""
 
     subject: AgentKey
     """The agent. A cluster appears as an agent of the default cluster with a name like ``prod/east``."""
@@ -96,8 +97,15 @@ class OmittedEvents:
     count: int
 
 
-FleetEvent = PollEvent | VerdictEvent | ClusterEvent | CombinedEvent | OmittedEvents
+FleetEvent = PollEvent | VerdictEvent | ClusterEvent | CombinedEvent | OmittedEvents | AnyJobEvent
 """Any event that the log writes and the status page shows."""
+
+
+def is_about_jobs(event: FleetEvent) -> bool:
+    """Return whether an event is about jobs, and not about agents or clusters."""
+    if isinstance(event, OmittedEvents):
+        return isinstance(event.event_name, JobChange)
+    return isinstance(event, AnyJobEvent)
 
 
 class DatedEvent(NamedTuple):

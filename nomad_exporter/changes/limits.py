@@ -1,21 +1,23 @@
-"""The limits of the log: no agent can fill it, and equal events of many agents become one line.
+"""The limits of the log: no agent can fill it, and equal events of many agents or jobs become one line.
 
 All times are monotonic seconds. Nothing here is thread-safe.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from nomad_exporter.base.text import shorten
 from nomad_exporter.changes.events import AgentEvent, ClusterEvent, CombinedEvent, OmittedEvents
+from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobChange, JobEvent
 from nomad_exporter.changes.lines import common_fields, event_name
-from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey, RegionKey
 
 MAX_LINES = 20
 """How many events of one kind are logged for one agent or cluster in ``WINDOW_SECONDS``. The rest are counted.
 
-An agent can send anything, such as a thousand new members in each answer.
+An agent can send anything, such as a thousand new members in each answer. The jobs of a region share one limit.
 """
 
 WINDOW_SECONDS = 60.0
@@ -52,11 +54,11 @@ class RateLimiter:
     def __init__(self) -> None:
         self._windows: dict[tuple[AgentKey, str], _Window] = {}
 
-    def admit(self, event: AgentEvent | ClusterEvent, now: float) -> bool:
+    def admit(self, event: AgentEvent | ClusterEvent | AnyJobEvent, now: float) -> bool:
         """Count an event, and return whether it is within the limit."""
         window = self._windows.setdefault((_subject(event), event_name(event)), _Window(now))
         if window.admitted >= MAX_LINES:
-            window.omitted += 1
+            window.omitted += event.count if isinstance(event, CombinedJobEvent) else 1
             return False
         window.admitted += 1
         return True
@@ -72,9 +74,11 @@ class RateLimiter:
         return omissions
 
 
-def _subject(event: AgentEvent | ClusterEvent) -> AgentKey:
+def _subject(event: AgentEvent | ClusterEvent | AnyJobEvent) -> AgentKey:
     if isinstance(event, ClusterEvent):
         return DEFAULT_CLUSTER, f"{event.name}/{event.region}"
+    if isinstance(event, AnyJobEvent):
+        return DEFAULT_CLUSTER, f"{event.region.cluster}/{event.region.name}"
     return event.agent
 
 
@@ -103,9 +107,9 @@ class BurstCombiner:
         """Whether a burst has not ended yet, so that ``expire`` must be called again."""
         return bool(self._bursts)
 
-    def admit(self, event: AgentEvent | ClusterEvent, now: float) -> bool:
+    def admit(self, event: AgentEvent | ClusterEvent | AnyJobEvent, now: float) -> bool:
         """Return whether to log an event at once. If not, hold the event until its burst ends."""
-        if isinstance(event, ClusterEvent):
+        if not isinstance(event, AgentEvent):
             return True
         key = tuple(common_fields(event).items())
         if key not in self._bursts and len(self._bursts) >= MAX_BURSTS:
@@ -135,3 +139,27 @@ def _combine(events: Sequence[AgentEvent]) -> AgentEvent | CombinedEvent:
     if len(events) == 1:
         return events[0]
     return CombinedEvent(events[0], tuple(event.agent for event in events))
+
+
+def combine_job_events(events: Iterable[JobEvent]) -> list[AnyJobEvent]:
+    """Keep the first ``MAX_EQUAL_LINES`` events of each kind in each region, and combine the rest into one event.
+
+    A read finds all changes of a region at once, so no event has to wait for the end of a burst.
+    """
+    by_kind: dict[tuple[RegionKey, JobChange], list[JobEvent]] = {}
+    passed: list[AnyJobEvent] = []
+    for event in events:
+        equal = by_kind.setdefault((event.region, event.change), [])
+        equal.append(event)
+        if len(equal) <= MAX_EQUAL_LINES:
+            passed.append(event)
+    held = [equal[MAX_EQUAL_LINES:] for equal in by_kind.values() if len(equal) > MAX_EQUAL_LINES]
+    return passed + [_combine_jobs(equal) for equal in held]
+
+
+def _combine_jobs(events: Sequence[JobEvent]) -> AnyJobEvent:
+    first = events[0]
+    if len(events) == 1:
+        return first
+    names = list(dict.fromkeys(str(event.job) for event in events))  # A job has an event for each scaled group.
+    return CombinedJobEvent(first.region, first.change, len(names), tuple(shorten(names)))

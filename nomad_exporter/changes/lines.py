@@ -17,6 +17,8 @@ from nomad_exporter.changes.events import (
     PollEvent,
     VerdictEvent,
 )
+from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobEvent
+from nomad_exporter.changes.job_lines import JOB_LINES, job_fields
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import Question
@@ -75,6 +77,8 @@ def line_kind(event: FleetEvent) -> LineKind:
             return line_kind(first)
         case OmittedEvents():
             return EVENTS[Event.TRUNCATED]
+        case JobEvent() | CombinedJobEvent():
+            return JOB_LINES[event.change]
 
 
 def _cluster_line_kind(event: ClusterEvent) -> LineKind:
@@ -84,7 +88,7 @@ def _cluster_line_kind(event: ClusterEvent) -> LineKind:
     return lines.entered
 
 
-def event_name(event: AgentEvent | ClusterEvent) -> str:
+def event_name(event: AgentEvent | ClusterEvent | AnyJobEvent) -> str:
     """Return the field ``event`` of an event's log line."""
     match event:
         case PollEvent(change=change):
@@ -94,6 +98,8 @@ def event_name(event: AgentEvent | ClusterEvent) -> str:
             return name
         case ClusterEvent():
             return CLUSTER_EVENT
+        case JobEvent() | CombinedJobEvent():
+            return event.change
 
 
 def line_fields(event: FleetEvent) -> dict[str, str]:
@@ -110,6 +116,8 @@ def line_fields(event: FleetEvent) -> dict[str, str]:
         case OmittedEvents():
             fields = {"event": Event.TRUNCATED, "of": event.event_name, "changes": str(event.count)}
             return fields | _agent_fields(event.subject)
+        case JobEvent() | CombinedJobEvent():
+            return job_fields(event)
 
 
 def common_fields(event: AgentEvent) -> dict[str, str]:

@@ -12,26 +12,30 @@ from nomad_exporter.agents.events import Change
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.changes.differences import find_differences
-from nomad_exporter.changes.events import AgentEvent, ClusterEvent, DatedEvent, FleetEvent, PollEvent
+from nomad_exporter.changes.events import AgentEvent, ClusterEvent, DatedEvent, FleetEvent, PollEvent, is_about_jobs
 from nomad_exporter.changes.fleet_state import FleetState
-from nomad_exporter.changes.limits import BurstCombiner, RateLimiter
+from nomad_exporter.changes.job_differences import KnownRegions, compare_jobs
+from nomad_exporter.changes.job_events import AnyJobEvent
+from nomad_exporter.changes.limits import BurstCombiner, RateLimiter, combine_job_events
 from nomad_exporter.changes.lines import line_fields, line_kind
 from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.verdicts.jobs.region import RegionJobs
 
 CHECK_SECONDS = 5.0
 """How often verdicts are evaluated for the log if no finished poll requests an earlier check."""
 
 MAX_RECENT = 200
-"""How many of the newest events are kept for the status page."""
+"""How many of the newest events are kept for the status page. As many events of jobs are kept in addition."""
 
 _log = logs.get_logger(__name__)
 
 
 class ChangeLog:
-    """Logs the events of agents and clusters, within the limits of ``changes/limits.py``. Thread-safe.
+    """Logs the events of agents, clusters and jobs, within the limits of ``changes/limits.py``. Thread-safe.
 
     ``update`` takes the previous state of the fleet and an instant, and returns the state at that instant.
     ``request_check`` must arrange for a call of ``check`` within ``limits.BURST_SECONDS``.
+    ``jobs`` returns what is known about the jobs of each region at an instant.
     """
 
     def __init__(
@@ -39,17 +43,22 @@ class ChangeLog:
         clock: Clock,
         update: Callable[[FleetState, Instant], FleetState],
         request_check: Callable[[], None] = lambda: None,
+        jobs: Callable[[Instant], Iterable[RegionJobs]] = lambda _: (),
     ) -> None:
         self._clock = clock
         self._update = update
         self._request_check = request_check
+        self._jobs = jobs
         self._is_check_requested = False
         self._state = FleetState()
+        self._known_jobs: KnownRegions = {}
         # The lock is never held while a line is written, so that a blocked log does not block other threads.
         self._lock = threading.Lock()
         self._rate_limiter = RateLimiter()
         self._combiner = BurstCombiner()
         self._recent: deque[DatedEvent] = deque(maxlen=MAX_RECENT)
+        # Jobs change all day, and must not push out the rare events of servers.
+        self._recent_of_jobs: deque[DatedEvent] = deque(maxlen=MAX_RECENT)
 
     def log_changes(self, agent: Agent, changes: Sequence[Change]) -> None:
         """Log the changes that one reading of ``agent`` caused, and request a check of the verdicts.
@@ -61,7 +70,7 @@ class ChangeLog:
         self._request_check_once()
 
     def check(self) -> None:
-        """Log the verdicts and clusters that changed since the last check.
+        """Log the verdicts, clusters and jobs that changed since the last check.
 
         Also log the events that the limits have held back, if their time has come.
         """
@@ -71,6 +80,8 @@ class ChangeLog:
             before = self._state
             self._state = self._update(before, now)
             self._add(list(find_differences(before, self._state)))
+            self._known_jobs, job_events = compare_jobs(self._known_jobs, self._jobs(now))
+            self._add(combine_job_events(job_events))
         finally:
             self._write_due(now, due_by=now.monotonic)
 
@@ -81,20 +92,21 @@ class ChangeLog:
     def recent_events(self) -> list[DatedEvent]:
         """Return the newest logged events, the oldest first."""
         with self._lock:
-            return list(self._recent)
+            events = [*self._recent, *self._recent_of_jobs]
+        return sorted(events, key=lambda dated: dated.at.monotonic)
 
     def fleet_state(self) -> FleetState:
         """Return the state of the fleet at the last check."""
         return self._state
 
-    def _add(self, events: Sequence[AgentEvent | ClusterEvent]) -> None:
+    def _add(self, events: Sequence[AgentEvent | ClusterEvent | AnyJobEvent]) -> None:
         now = self._clock()
         admitted = []
         with self._lock:
             for event in events:
                 if self._rate_limiter.admit(event, now.monotonic) and self._combiner.admit(event, now.monotonic):
                     admitted.append(event)
-                    self._recent.append(DatedEvent(now, event))
+                    self._remember(now, event)
         _write(admitted)
 
     def _write_due(self, now: Instant, due_by: float) -> None:
@@ -103,11 +115,16 @@ class ChangeLog:
             combined = self._combiner.expire(due_by)
             omitted = self._rate_limiter.expire(due_by)
             events: list[FleetEvent] = [*combined, *omitted]
-            self._recent.extend(DatedEvent(now, event) for event in events)
+            for event in events:
+                self._remember(now, event)
             has_bursts = self._combiner.has_bursts
         _write(events)
         if has_bursts:
             self._request_check_once()
+
+    def _remember(self, now: Instant, event: FleetEvent) -> None:
+        recent = self._recent_of_jobs if is_about_jobs(event) else self._recent
+        recent.append(DatedEvent(now, event))
 
     def _request_check_once(self) -> None:
         if not self._is_check_requested:

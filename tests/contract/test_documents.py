@@ -15,6 +15,7 @@ from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.changes.job_events import JobChange
 from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
@@ -252,7 +253,8 @@ def test_log_events_are_documented() -> None:
     events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
 
     verdict_events = {event for event, _ in VERDICT_EVENTS.values()}
-    assert events | {f"member_{status}" for status in MEMBER_STATUSES} == {*Event, *verdict_events, CLUSTER_EVENT}
+    logged = {*Event, *verdict_events, CLUSTER_EVENT, *JobChange}
+    assert events | {f"member_{status}" for status in MEMBER_STATUSES} == logged
 
 
 def test_queries_are_valid(tmp_path: Path) -> None:

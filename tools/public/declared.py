@@ -11,6 +11,7 @@ from nomad_exporter.agents.events import Event
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
+from nomad_exporter.changes.job_events import JobChange
 from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
@@ -98,7 +99,7 @@ def exit_codes() -> Iterator[str]:
 
 
 def events() -> Iterator[str]:
-    return chain(Event, (event for event, _ in VERDICT_EVENTS.values()), [CLUSTER_EVENT])
+    return chain(Event, (event for event, _ in VERDICT_EVENTS.values()), [CLUSTER_EVENT], JobChange)
 
 
 def metrics() -> Iterator[str]:

@@ -21,6 +21,7 @@ from nomad_exporter.changes.events import (
     PollEvent,
     VerdictEvent,
 )
+from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobEvent
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH
@@ -133,7 +134,7 @@ class LoneEvent:
     """An event that is related to no other event."""
 
     at: Instant
-    event: PollEvent | CombinedEvent | OmittedEvents
+    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent
 
 
 Episode = Outage | Recovery | NotReady | ReadyAgain | Restart | LeaderChange | MemberChange | StatusChange | LoneEvent
@@ -173,7 +174,7 @@ class _EpisodeBuilder:
             case CombinedEvent():
                 self._forget_ended_problems(event)
                 self.episodes.append(LoneEvent(at, event))
-            case OmittedEvents():
+            case OmittedEvents() | JobEvent() | CombinedJobEvent():
                 self.episodes.append(LoneEvent(at, event))
 
     def _forget_ended_problems(self, event: CombinedEvent) -> None:

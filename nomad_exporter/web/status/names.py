@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.agent import AgentKey, shared_names, unique_name
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, AgentKey, RegionKey, shared_names, unique_name
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 
 
@@ -14,6 +14,11 @@ def cluster_name(name: str, region: str) -> str:
     if not region or region == name:
         return name
     return f"{name}/{region}"
+
+
+def region_name(region: RegionKey) -> str:
+    """Return the name of a region with its cluster, or only the cluster if no server has named its region."""
+    return cluster_name(region.cluster, "" if region.name == UNKNOWN_REGION else region.name)
 
 
 class Names:
@@ -27,6 +32,8 @@ class Names:
         self._snapshots = {snapshot.agent.key: snapshot for snapshot in fleet}
         self.shared = shared_names(snapshot.agent for snapshot in self._snapshots.values())
         """The names that agents of several clusters have."""
+        regions = {snapshot.server_region for snapshot in self._snapshots.values()}
+        self._has_several_regions = len(regions - {None}) > 1
         self._servers: dict[tuple[str, str], AgentKey] = {}
         """The monitored servers, by cluster and gossip name, and also by cluster and RPC address."""
         for key, snapshot in self._snapshots.items():
@@ -38,6 +45,12 @@ class Names:
     def agent_name(self, agent: AgentKey) -> str:
         """Return the name of an agent, with its cluster if another agent has the same name."""
         return unique_name(agent, self.shared)
+
+    def in_region(self, name: str, region: RegionKey) -> str:
+        """Return the name of a job, followed by its region if the fleet has servers in several regions."""
+        if self._has_several_regions:
+            return f"{name} in {region_name(region)}"
+        return name
 
     def cluster_of(self, agent: AgentKey) -> str:
         """Return the name of an agent's cluster, or an empty text if a reload has removed the agent."""

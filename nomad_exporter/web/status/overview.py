@@ -1,4 +1,4 @@
-"""The content of the status page: the clusters, and the agents grouped by state and problem, the worst first."""
+"""The content of the status page: the clusters, the jobs, and the agents grouped by state and problem."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.jobs import NO_JOBS, JobsOverview
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
 from nomad_exporter.web.status.strips import agent_strip, cluster_strip
 
@@ -80,6 +81,7 @@ class Overview:
     """Sentences about the failures of discovery, and about the agents that discovery has refused."""
     gap: str = ""
     """A sentence that names the clusters whose agents are not discovered. Empty if there are none."""
+    jobs: JobsOverview = NO_JOBS
 
     @property
     def total(self) -> int:
@@ -88,9 +90,9 @@ class Overview:
 
     @property
     def tone(self) -> Tone:
-        """The tone of the page: the worst tone among the agents, the discovery and the clusters."""
+        """The tone of the page: the worst tone among the agents, the discovery, the jobs and the clusters."""
         cluster_tones = [row.tone for row in self.clusters]
-        return min(self._agents_tone, self._discovery_tone, *cluster_tones, key=_rank)
+        return min(self._agents_tone, self._discovery_tone, self.jobs.tone, *cluster_tones, key=_rank)
 
     @property
     def _discovery_tone(self) -> Tone:
@@ -115,16 +117,46 @@ class Overview:
         return next((state for state in AgentState if self.counts[state]), None)
 
     @property
+    def has_outage(self) -> bool:
+        """Whether a cluster does not work."""
+        return any(row.tone is Tone.BAD for row in self.clusters)
+
+    @property
     def headline(self) -> str:
-        """The title of the page: the problem of the worst cluster, or what is known about the agents."""
-        with_status = [row for row in self.clusters if row.status]
-        with_problem = [row for row in with_status if row.tone is not Tone.OK]
+        """The title of the page: what is known about clusters and agents, followed by what is known about jobs.
+
+        An outage of a cluster stands alone. The headline has no reassurance unless all monitored jobs are fine.
+        """
+        if self.has_outage:
+            return self._clusters_problem
+        about_jobs = self.jobs.problem or self.jobs.doubt
+        fleet_problem = self._clusters_problem or self._agents_problem
+        if not about_jobs:
+            clauses = [self._fleet_headline]
+        elif fleet_problem:
+            clauses = [fleet_problem, about_jobs]
+        else:
+            clauses = [self.jobs.problem or _capitalize(self.jobs.doubt)]
+        if self.jobs.unmonitored:
+            clauses.append(self.jobs.unmonitored)
+        return "; ".join(clauses)
+
+    @property
+    def _clusters_problem(self) -> str:
+        """The problem of the worst cluster, or else the clusters that are not discovered. Empty if all are fine."""
+        with_problem = [row for row in self.clusters if row.status and row.tone is not Tone.OK]
         if len(with_problem) > 1:
             return f"{with_problem[0].headline}; {len(with_problem) - 1} more with problems"
         if with_problem:
             return with_problem[0].headline
-        if self.gap:
-            return self.gap
+        return self.gap
+
+    @property
+    def _fleet_headline(self) -> str:
+        """The problem of the worst cluster, or what is known about the agents."""
+        if self._clusters_problem:
+            return self._clusters_problem
+        with_status = [row for row in self.clusters if row.status]
         about_agents = self._agents_headline
         if not with_status:
             return about_agents or self.summary
@@ -143,6 +175,11 @@ class Overview:
         only_agent = self.only_agent
         if only_agent and self.total == 1:
             return f"{only_agent.name} is {self.groups[0].state.text}"
+        return self._agents_problem
+
+    @property
+    def _agents_problem(self) -> str:
+        """How many agents are in the worst state. Empty if all are ready."""
         worst = self._worst_state
         if worst is None or worst is AgentState.READY:
             return ""
@@ -180,6 +217,7 @@ def build_overview(
     has_cluster_rows: bool = True,
     discoveries: Collection[Discovery] = (),
     nodes: Mapping[RegionKey, Nodes] = MappingProxyType({}),
+    jobs: JobsOverview = NO_JOBS,
 ) -> Overview:
     """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.
 
@@ -216,6 +254,7 @@ def build_overview(
         groups=tuple(groups),
         notes=tuple(note for discovery in discoveries for note in describe_gaps(discovery)),
         gap=_describe_undiscovered(discoveries),
+        jobs=jobs,
     )
 
 
@@ -262,6 +301,10 @@ def _group_rank(group: Group) -> tuple[int, bool]:
 def _rank(tone: Tone) -> int:
     """Return a sort key that puts the worst tone first."""
     return list(Tone).index(tone)
+
+
+def _capitalize(clause: str) -> str:
+    return clause[:1].upper() + clause[1:]
 
 
 def _describe_undiscovered(discoveries: Iterable[Discovery]) -> str:

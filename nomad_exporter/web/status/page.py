@@ -20,6 +20,7 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import agent_facts
+from nomad_exporter.web.status.jobs import build_jobs_overview
 from nomad_exporter.web.status.links import DEFAULT_REFRESH, agent_query, filter_links, refresh_links, url_with
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.overview import Overview, Selection, build_overview
@@ -30,7 +31,7 @@ from nomad_exporter.web.templates import accepts_html, render_html
 
 
 def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
-    """Return the status of the selected agents and of their clusters. The HTML page links to the ``routes``.
+    """Return the status of the selected agents, their clusters and the jobs. The HTML page links to the ``routes``.
 
     Raises HTTPError for an unknown agent or cluster, and for an invalid value of a parameter.
     """
@@ -41,20 +42,24 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         named_agents = {evaluation.snapshot.agent.key for evaluation in evaluations}
         clusters = _clusters_of(site, named_agents, now)
         discoveries = []
+        regions = []
     else:
         named_agents = set()
         clusters = evaluate_clusters(site, evaluations, now)
         discoveries = site.discoveries_of(selection.clusters)
+        regions = [entry for entry in site.jobs(now) if selection.has_cluster(entry.region.cluster)]
+    has_all_rows = "all" in request.query_params
     overview = build_overview(
         evaluations,
         [cluster for cluster in clusters if cluster.is_polled],
         selection,
         site.fleet_state(),
         now,
-        has_all_rows="all" in request.query_params,
+        has_all_rows=has_all_rows,
         has_cluster_rows=not named_agents,
         discoveries=discoveries,
         nodes=site.regions.fresh_answers(NODES, now),
+        jobs=build_jobs_overview(regions, now, has_all_rows=has_all_rows),
     )
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
@@ -135,6 +140,7 @@ def _render_html(
         routes=routes,
         agent_query=partial(agent_query, site.store.shared_names),
         all_url=url_with(request, "all", "1"),
+        has_all_rows="all" in request.query_params,
         # Links to other agents keep the chosen refresh interval.
         refresh_query=urlencode({"refresh": request.query_params.get("refresh", [])}, doseq=True),
         time=time_text(now.wall),

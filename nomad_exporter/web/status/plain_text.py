@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.jobs import JobList, JobsOverview
 from nomad_exporter.web.status.overview import Overview, Selection
 from nomad_exporter.web.status.recent_changes import ChangeRow
 from nomad_exporter.web.status.strips import Strip
@@ -32,11 +34,19 @@ def render_text(
     *,
     shared_names: Container[str] = (),
 ) -> Response:
-    """Return the page: the clusters, the readiness of each agent, the last hour, the recent changes and the facts."""
+    """Return the page: the clusters, the readiness of each agent, the last hour, the recent changes and the facts.
+
+    The jobs precede the agents if something is wrong with them, and follow the agents otherwise.
+    """
     state_lines = list(_cluster_lines(overview))
     if overview.gap:
         state_lines.append(to_plain_text(overview.gap))
     state_lines.extend(to_plain_text(note) for note in overview.notes)
+    # A vertical bar in a job's ID must stay, or the command in the remedy would be about another job.
+    jobs_lines = [printable(line) for line in _jobs_lines(overview.jobs)]
+    are_jobs_fine = overview.jobs.tone is Tone.OK
+    if not are_jobs_fine:
+        state_lines.extend(jobs_lines)
     reports = [
         build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
         for evaluation in evaluations
@@ -46,6 +56,7 @@ def render_text(
         state_lines.append(format_lines(Question.READY, reports))
     sections = [
         state_lines,
+        jobs_lines if are_jobs_fine else [],
         _section(LEGEND, _strip_lines(overview, shared_names)),
         _section("Recent changes:", map(_change_line, changes)),
         _section("Values:", _fact_lines(overview, facts)),
@@ -69,6 +80,29 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
         if row.name in safe_servers:
             leader_line += f"; safe to stop, one at a time: {format_list(safe_servers[row.name]) or 'none'}"
         yield to_plain_text(leader_line)
+
+
+def _jobs_lines(jobs: JobsOverview) -> Iterator[str]:
+    """Yield the lines of the jobs that need attention, of the deployments, and of each region."""
+    yield from _job_list_lines(jobs.problems, "needing attention")
+    yield from _job_list_lines(jobs.deployments, "with a deployment")
+    for region in jobs.regions:
+        summary = f"{region.gap_text}: {region.summary}" if region.gap else region.summary
+        yield f"Jobs of {region.full_name}: {summary}"
+        if region.remedy:
+            yield f"  Remedy: {region.remedy}"
+        for note in region.notes:
+            yield f"  {note.text} {note.remedy}".rstrip()
+
+
+def _job_list_lines(jobs: JobList, what: str) -> Iterator[str]:
+    for row in jobs.rows:
+        critical = " (critical)" if row.is_critical else ""
+        yield f"Job {row.full_name}{critical}: {row.condition}: {row.message}"
+        if row.remedy:
+            yield f"  Remedy: {row.remedy}"
+    if jobs.omitted:
+        yield f"Jobs not listed: {jobs.omitted} more {what}"
 
 
 def _safe_servers(overview: Overview) -> Mapping[str, Sequence[str]]:
@@ -123,13 +157,7 @@ def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
 
 def _section(title: str, lines: Iterable[str]) -> list[str]:
     """Return the title and the indented lines. Return nothing if there are no lines."""
-    indented = [_truncate(f"  {to_plain_text(line)}") for line in lines]
+    indented = [truncate(f"  {to_plain_text(line)}", MAX_WIDTH) for line in lines]
     if not indented:
         return []
     return [title, *indented]
-
-
-def _truncate(line: str) -> str:
-    if len(line) <= MAX_WIDTH:
-        return line
-    return f"{line[: MAX_WIDTH - 1]}…"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -18,9 +18,14 @@ from nomad_exporter.changes.events import (
     OmittedEvents,
     PollEvent,
     VerdictEvent,
+    is_about_jobs,
 )
+from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobDetail, JobEvent, Scaling
 from nomad_exporter.changes.lines import line_kind
 from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.regions.jobs.model import Deployment
+from nomad_exporter.verdicts.jobs.texts import format_count
+from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.web.status.episodes import (
     Episode,
@@ -39,10 +44,10 @@ from nomad_exporter.web.status.names import Names, cluster_name
 from nomad_exporter.web.status.times import Moment, moment, span_text
 
 MAX_CHANGES = 12
-"""The maximum number of rows in the table."""
+"""The maximum number of rows about agents and clusters. The table has as many rows about jobs in addition."""
 
 MERGE_SECONDS = 5.0
-"""The time within which episodes of several agents share one row if they read the same."""
+"""The time within which episodes of several agents or jobs share one row if they read the same."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +70,7 @@ class _Wording(NamedTuple):
 
 @dataclass(slots=True)
 class _MergedRow:
-    """A row to which further subjects can still be added. A subject is the name of an agent, a cluster or a member."""
+    """A row to which further subjects can still be added. A subject names an agent, a cluster, a member or a job."""
 
     at: Instant
     subjects: set[str]
@@ -74,16 +79,23 @@ class _MergedRow:
 
 
 def recent_changes(
-    events: Iterable[DatedEvent], agents: Collection[AgentKey], names: Names, now: Instant
+    events: Sequence[DatedEvent], agents: Collection[AgentKey], names: Names, now: Instant
 ) -> list[ChangeRow]:
     """Return the rows of the table, the newest first. If ``agents`` are given, use only the events of these agents."""
     if agents:
         events = [dated for dated in events if _is_about(dated.event, agents)]
-    rows = _merge(build_episodes(events, names), names)
+    of_agents = [dated for dated in events if not is_about_jobs(dated.event)]
+    of_jobs = [dated for dated in events if is_about_jobs(dated.event)]
+    rows = [*_newest_rows(of_jobs, names), *_newest_rows(of_agents, names)]
+    rows.sort(key=lambda row: row.at.monotonic)
     return [
         ChangeRow(moment(row.at, now), format_list(sorted(row.subjects)), row.message, row.details)
-        for row in reversed(rows[-MAX_CHANGES:])
+        for row in reversed(rows)
     ]
+
+
+def _newest_rows(events: Iterable[DatedEvent], names: Names) -> list[_MergedRow]:
+    return _merge(build_episodes(events, names), names)[-MAX_CHANGES:]
 
 
 def _is_about(event: FleetEvent, agents: Collection[AgentKey]) -> bool:
@@ -95,7 +107,7 @@ def _is_about(event: FleetEvent, agents: Collection[AgentKey]) -> bool:
             return event.subject in agents
         case CombinedEvent():
             return any(agent in agents for agent in event.agents)
-        case ClusterEvent():
+        case ClusterEvent() | JobEvent() | CombinedJobEvent():
             return False
 
 
@@ -165,7 +177,7 @@ def _status_details(event: ClusterEvent) -> str:
     return ""
 
 
-def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents, names: Names) -> _Wording:
+def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent, names: Names) -> _Wording:
     match event:
         case PollEvent():
             return _Wording(names.agent_name(event.agent), _agent_message(event), _list_fields(event.change.fields))
@@ -175,6 +187,29 @@ def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents, names: Nam
         case OmittedEvents():
             details = f"of {event.event_name}, changes {event.count}"
             return _Wording(names.agent_name(event.subject), line_kind(event).message, details)
+        case JobEvent():
+            subject = names.in_region(str(event.job), event.region)
+            return _Wording(subject, _job_message(event), _job_details(event.detail))
+        case CombinedJobEvent():
+            subject = names.in_region(format_count(event.count, "more job"), event.region)
+            return _Wording(subject, _job_message(event), ", ".join(event.names))
+
+
+def _job_message(event: AnyJobEvent) -> str:
+    """Return what happened to a job, in words that can follow its name."""
+    return line_kind(event).message.removeprefix("job ")
+
+
+def _job_details(detail: JobDetail) -> str:
+    match detail:
+        case Scaling():
+            return f"group {detail.group} from {detail.old_count} to {detail.new_count}"
+        case Deployment():
+            return f"version {detail.version}"
+        case JobVerdict():
+            return detail.summary
+        case None:
+            return ""
 
 
 def _agent_message(event: AgentEvent) -> str:
