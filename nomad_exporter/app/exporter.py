@@ -6,6 +6,7 @@ import math
 import operator
 import threading
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from nomad_exporter.agents.poller import Poller
@@ -37,6 +38,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
@@ -258,7 +260,8 @@ class Exporter:
     def _replace_subjects(self, config: Config) -> None:
         """Configure what is read from regions, and discard what both stores know from sources that are now disabled."""
         self._regions.keep(self._agents.regions())
-        self._regions.configure(subjects(config, self._discoveries))
+        find_nodes = partial(self._regions.get, source=NODES)
+        self._regions.configure(subjects(config, self._discoveries, find_nodes))
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])
 

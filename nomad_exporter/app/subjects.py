@@ -2,21 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.node_names import node_names
+from nomad_exporter.metrics.families.jobs import job_metrics
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
-from nomad_exporter.regions.nodes.model import with_names
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.sources.source import Poll
+from nomad_exporter.regions.jobs.model import Jobs
+from nomad_exporter.regions.jobs.source import JOBS, JobOptions, jobs_poll
+from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.nodes.model import Nodes, with_names
 from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.subject import Subject
+from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
+
+FindNodes = Callable[[RegionKey], Listing[Nodes] | None]
+"""Returns the newest listing of the nodes of a region."""
 
 
-def subjects(config: Config, discoveries: Iterable[Discovery] = ()) -> list[Subject[Any, SubjectMetrics[Any, Any]]]:
+def subjects(
+    config: Config, discoveries: Iterable[Discovery] = (), find_nodes: FindNodes = lambda _: None
+) -> list[Subject[Any, SubjectMetrics[Any, Any]]]:
     """Return all subjects under this configuration, including those that are switched off."""
     return [
         Subject(
@@ -28,4 +42,26 @@ def subjects(config: Config, discoveries: Iterable[Discovery] = ()) -> list[Subj
             metrics=NODE_METRICS,
             annotate=partial(with_names, node_names(discoveries)),
         ),
+        Subject(
+            source=JOBS,
+            requests=partial(_jobs_poll, config.jobs, find_nodes),
+            is_enabled=bool(config.jobs.clusters),
+            clusters=config.jobs.clusters,
+            interval=config.jobs.interval,
+            timeout=config.jobs.timeout,
+            max_age=config.jobs.max_age,
+            metrics=job_metrics(config.jobs.meta_keys),
+            judge=partial(judge_jobs, config.jobs.critical),
+        ),
     ]
+
+
+def _jobs_poll(config: JobsConfig, find_nodes: FindNodes, server: Snapshot) -> Poll[Jobs]:
+    region = server.server_region
+    nodes = find_nodes(region) if region else None
+    options = JobOptions(
+        meta_keys=config.meta_keys,
+        is_required=server.agent.cluster in config.required_clusters,
+        eligible_nodes=nodes.answer.eligible_ids if nodes else None,
+    )
+    return jobs_poll(server, options)

@@ -46,10 +46,7 @@ class Subject(Generic[A, M]):
     If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
     """
     judge: Callable[[A, Any, float], Any] = _not_judged
-    """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read.
-
-    If the judgement has not changed, the function must return the previous one, so that it is not rendered again.
-    """
+    """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read."""
 
     def covers(self, region: RegionKey) -> bool:
         """Return whether the subject is read from this region."""

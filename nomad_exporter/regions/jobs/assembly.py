@@ -102,7 +102,7 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     groups = tuple(
         replace(
             _group(name, [listed], answers),
-            wanted=counts.desired if job.kind is JobKind.SERVICE else None,
+            wanted=_wanted(job.kind, counts.desired),
             running=counts.running,
             unhealthy=counts.unhealthy,
         )
@@ -110,6 +110,13 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     )
     deployment = answers.details.deployments.of(listed) if job.has_details else None
     return replace(job, groups=groups, deployment=deployment)
+
+
+def _wanted(kind: JobKind, desired: int) -> int | None:
+    # The count of a system job is for each node, and only Nomad's scheduler knows the number of suitable nodes.
+    if kind is JobKind.SYSTEM and desired > 0:
+        return None
+    return desired
 
 
 def _with_missing_nodes(job: Job, listed: ListedJob, answers: Answers) -> Job:

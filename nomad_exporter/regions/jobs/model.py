@@ -68,7 +68,7 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
 
     name: str
     wanted: int | None = None
-    """The group's count, even if the job is stopped. Only services have a wanted count."""
+    """The group's count, even if the job is stopped. A system job has one only if it is scaled to 0."""
     running: int | None = None
     """The running allocations, without canaries. None for a service or system job whose counts were not read."""
     starting: int = 0
