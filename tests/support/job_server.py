@@ -1,0 +1,200 @@
+"""Servers for ``read_jobs`` without a network: one with hand-made jobs, and one that replays a real Nomad."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from urllib.parse import parse_qs, unquote, urlsplit
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.regions.jobs.model import JobKey
+from nomad_exporter.regions.jobs.source import JobOptions, read_jobs
+
+RECORDING = Path(__file__).parent.parent / "job_recordings" / "1.11.3-one-read.json"
+
+START = 1_800_000_000
+"""The Unix time at which the clock of a ``JobServer`` begins."""
+
+CORE = frozenset({"list-jobs", "read-job-scaling"})
+EVERYTHING = CORE | {"read-job"}
+
+DENIED = Reply(403, b"Permission denied")
+
+
+def json_reply(body, index=1):
+    return Reply(200, json.dumps(body).encode(), {b"x-nomad-index": str(index).encode()})
+
+
+def read_recording(**options):
+    """Return the jobs of a real cluster whose jobs are broken in many ways, and the Unix time of the recording."""
+    recording = json.loads(RECORDING.read_text(encoding="utf-8"))
+
+    def send(path, *_, **__):
+        response = recording["responses"][path]
+        assert response["status"] == 200
+        return json_reply(response["body"], response["index"])
+
+    now = Instant(recording["time"], 0.0)
+    return read_jobs(JobOptions(**options), send, lambda: now, 10.0, None), now.wall
+
+
+class JobServer:
+    """A server whose jobs a test sets. Each job has the one group ``app``.
+
+    ``token`` and ``jobs_token`` have the capabilities by namespace, where ``*`` stands for all other namespaces.
+    ``faults`` has a reply or a failure for the paths that contain a text.
+    """
+
+    def __init__(self):
+        self.now = Instant(float(START), 0.0)
+        self.index = 10
+        self.deployments_index = 1
+        self.jobs = {}
+        self.scales = {}
+        self.schedules = {}
+        self.allocations = {}
+        self.deployments = []
+        self.evaluations = []
+        self.token = {"*": EVERYTHING}
+        self.jobs_token = {}
+        self.faults = {}
+        self.seconds_per_request = 0.0
+        self.requests = []
+        """The paths of the newest read, each with whether it had the jobs token."""
+        self.previous = None
+
+    def put(self, job_id, *, namespace="default", wanted=1, summary=None, launches=0, scale=None, **fields):
+        """Register a job or change it. ``fields`` are those of Nomad's list."""
+        self.index += 1
+        key = (namespace, job_id)
+        summary = {"Running": wanted} if summary is None else summary
+        old = self.jobs.get(key, {})
+        self.jobs[key] = {
+            "ID": job_id,
+            "Namespace": namespace,
+            "Type": "service",
+            "Status": "running",
+            "SubmitTime": (START - 86400) * 10**9,
+            "CreateIndex": old.get("CreateIndex", self.index),
+            "JobModifyIndex": old.get("JobModifyIndex", self.index),
+            "JobSummary": {"Summary": {"app": summary}, "Children": {"Dead": launches}, "ModifyIndex": self.index},
+            **fields,
+        }
+        running = summary.get("Running", 0)
+        self.scales[key] = {"Desired": wanted, "Running": running, "Placed": running, "Healthy": running}
+        self.scales[key].update(scale or {})
+        return self.jobs[key]
+
+    def put_periodic(self, job_id, launches=0, periodic=None, **fields):
+        self.put(job_id, summary={}, launches=launches, Type="batch", Periodic=True, **fields)
+        self.schedules["default", job_id] = {"Specs": ["@hourly"], "SpecType": "cron", **(periodic or {})}
+
+    def put_run(self, parent, launched, status="dead", **summary):
+        """Add or change a run, and return its ID."""
+        run_id = f"{parent}/periodic-{launched}"
+        self.put(run_id, summary=summary, Type="batch", Status=status, ParentID=parent)
+        return run_id
+
+    def purge(self, job_id):
+        self.index += 1
+        del self.jobs["default", job_id]
+
+    def deploy(self, job_id, status, *, namespace="default", group=None, **fields):
+        """Add a deployment of the job's current version."""
+        self.index += 1
+        self.deployments_index = self.index
+        job = self.jobs[namespace, job_id]
+        self.deployments.append(
+            {
+                "Namespace": namespace,
+                "JobID": job_id,
+                "Status": status,
+                "JobCreateIndex": job["CreateIndex"],
+                "JobSpecModifyIndex": job["JobModifyIndex"],
+                "CreateIndex": self.index,
+                "ModifyIndex": self.index,
+                "TaskGroups": {"app": {"DesiredTotal": 2, **(group or {})}},
+                **fields,
+            }
+        )
+
+    def read(self, after=30.0, **options):
+        """Let ``after`` seconds pass, read the jobs, and return the outcome."""
+        self.now += after
+        self.requests = []
+        outcome = read_jobs(JobOptions(**options), self.send, lambda: self.now, 10.0, self.previous)
+        if not isinstance(outcome, Failure):
+            self.previous = outcome
+        return outcome
+
+    def read_job(self, job_id, after=30.0, **options):
+        return self.read(after, **options).by_key[JobKey("default", job_id)]
+
+    def paths_with(self, text):
+        return [path for path, _ in self.requests if text in path]
+
+    def send(self, path, _seconds, _body_limit, *, accepts_gzip=False, with_jobs_token=False):
+        del accepts_gzip
+        self.requests.append((path, with_jobs_token))
+        self.now += self.seconds_per_request
+        for text, fault in self.faults.items():
+            if text in path:
+                return fault
+        url = urlsplit(path)
+        query = {name: values[0] for name, values in parse_qs(url.query).items()}
+        policy = self.jobs_token if with_jobs_token else self.token
+        needed = _needed_capabilities(url.path)
+
+        def is_allowed(namespace):
+            return not needed.isdisjoint(policy.get(namespace, policy.get("*", ())))
+
+        namespaces = policy if query["namespace"] == "*" else [query["namespace"]]
+        if not any(map(is_allowed, namespaces)):
+            return DENIED
+        if url.path.startswith("/v1/job/"):
+            return self._about_job(query["namespace"], url.path.removeprefix("/v1/job/"))
+        if url.path == "/v1/allocations":
+            job_id = query["filter"].split('"')[1].encode().decode("unicode_escape")
+            return json_reply(self.allocations[job_id])
+        items, index = {
+            "/v1/jobs": (self.jobs.values(), self.index),
+            "/v1/deployments": (self.deployments, self.deployments_index),
+            "/v1/evaluations": (self.evaluations, 1),
+        }[url.path]
+        if "per_page" in query or "prefix" in query:
+            items = []
+        return json_reply([item for item in items if is_allowed(item["Namespace"])], index)
+
+    def _about_job(self, namespace, path):
+        segment, _, endpoint = path.partition("/")
+        key = (namespace, unquote(segment))
+        if endpoint == "allocations":
+            return json_reply(self.allocations.get(key[1], []))
+        if endpoint == "scale":
+            return json_reply({"TaskGroups": {"app": self.scales[key]}})
+        return json_reply({"ID": key[1], "Periodic": self.schedules[key], "Meta": {"password": "hunter2"}})
+
+
+def _needed_capabilities(path):
+    """Return the capabilities of which a request needs one."""
+    if path == "/v1/jobs":
+        return {"list-jobs"}
+    if path.endswith("/scale"):
+        return {"read-job-scaling", "read-job"}
+    return {"read-job"}
+
+
+def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desired="run", ended=START):
+    return {
+        "Name": name,
+        "TaskGroup": "app",
+        "NodeID": f"id-{node}",
+        "NodeName": node,
+        "ClientStatus": status,
+        "DesiredStatus": desired,
+        "JobVersion": version,
+        "CreateIndex": created,
+        "ModifyTime": ended * 10**9,
+    }

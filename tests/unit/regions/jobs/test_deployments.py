@@ -1,0 +1,71 @@
+"""Which deployment explains a job, and in which status."""
+
+import pytest
+
+from tests.support.job_server import START
+
+ROLLING_BACK = "Failed due to progress deadline - rolling back to job version 0"
+NOT_ROLLING_BACK = "Failed due to progress deadline - not rolling back to stable job version 0 as current job has same"
+
+
+@pytest.fixture(autouse=True)
+def web(server):
+    server.put("web")
+
+
+@pytest.mark.parametrize(
+    ("status", "group", "expected"),
+    [
+        ("running", {}, "running"),
+        ("running", {"DesiredCanaries": 2, "HealthyAllocs": 1}, "running"),
+        ("running", {"DesiredCanaries": 2, "HealthyAllocs": 2}, "awaiting_promotion"),
+        ("running", {"DesiredCanaries": 2, "HealthyAllocs": 2, "AutoPromote": True}, "running"),
+        ("running", {"DesiredCanaries": 2, "HealthyAllocs": 2, "Promoted": True}, "running"),
+        ("paused", {}, "paused"),
+        ("blocked", {}, "waiting_for_region"),
+    ],
+)
+def test_status(server, status, group, expected):
+    server.deploy("web", status, group=group)
+    assert server.read_job("web").deployment.status == expected
+
+
+def test_failed_deployment_ends_with_the_next_version(server):
+    server.deploy("web", "failed", StatusDescription=NOT_ROLLING_BACK)
+    assert server.read_job("web").deployment.status == "failed"
+    server.put("web", JobModifyIndex=server.index + 1)
+    assert server.read_job("web").deployment is None
+
+
+def test_rollback_lasts_until_a_user_changes_the_job(server):
+    server.deploy("web", "failed", StatusDescription=ROLLING_BACK)
+    server.put("web", JobModifyIndex=server.deployments_index)
+    server.deploy("web", "running")
+    assert server.read_job("web").deployment.status == "running"
+    server.deployments.pop()
+    server.deploy("web", "successful")
+    assert server.read_job("web").deployment.status == "rolled_back"
+    server.put("web", JobModifyIndex=server.index + 1)
+    assert server.read_job("web").deployment is None
+
+
+def test_deployment_of_a_purged_job_does_not_count_for_its_namesake(server):
+    server.deploy("web", "running")
+    server.purge("web")
+    server.put("web")
+    assert server.read_job("web").deployment is None
+
+
+def test_last_change_is_the_time_that_nomad_reports(server):
+    server.deploy("web", "running", ModifyTime=(START - 900) * 10**9)
+    assert server.read_job("web").deployment.last_change == START - 900
+
+
+def test_last_change_of_a_deployment_without_times_is_when_the_exporter_saw_it(server):
+    server.deploy("web", "running")
+    assert server.read_job("web").deployment.last_change == START + 30
+    server.deployments_index += 1
+    assert server.read_job("web").deployment.last_change == START + 30
+    server.deployments[0]["ModifyIndex"] += 1
+    server.deployments_index += 1
+    assert server.read_job("web").deployment.last_change == START + 90
