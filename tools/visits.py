@@ -15,6 +15,7 @@ VISITS: tuple[tuple[str, Mapping[str, str]], ...] = (
     ("/?all=1", {}),
     ("/health/quorum", {}),
     ("/health/ready", {}),
+    ("/health/jobs", {}),
     ("/reasons", BROWSER),
     ("/runbooks", BROWSER),
 )

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 
 from nomad_exporter.config.quoting import mask_unless_word, suggest
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 
 _SECRET_FLAGS = {
     "--nomad.http-auth": "set NOMAD_HTTP_AUTH",
@@ -89,7 +90,9 @@ def _guess_flag(stray: str, before: str, commands: Mapping[str, str]) -> str:
     for part, flag in _FORGOTTEN_FLAGS.items():
         if part in stray:
             return flag
-    # As in ``check ready s1``: the word after a question is probably the name of an agent.
+    # As in ``check ready s1``: the word after a question is probably the name of an agent or of a job.
+    if before == JOBS_QUESTION:
+        return "--job"
     if before in commands:
         return "--agent"
     return ""

@@ -17,7 +17,7 @@ from nomad_exporter.cli.errors import ERRORS, print_error
 from nomad_exporter.cli.exporter import run_exporter
 from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
 from nomad_exporter.cli.options import from_context, options
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 USAGE_ERROR = 2
 INTERNAL_ERROR = 70
@@ -45,14 +45,14 @@ def _load_demo() -> click.Command:
 
 
 COMMANDS: Mapping[str, LazyCommand] = {
-    "check": LazyCommand(_load_check, "Check agents once, without a running exporter."),
+    "check": LazyCommand(_load_check, "Check agents or jobs once, without a running exporter."),
     "demo": LazyCommand(_load_demo, "Run a simulated cluster."),
 }
 
 _COMMAND_SUGGESTIONS: Mapping[str, str] = {
     **{name: name for name in COMMANDS},
     **{name: f"--{name}" for name in ("help", "version")},
-    **{name: f"check {name}" for name in (*Question, "health")},
+    **{name: f"check {name}" for name in (*Question, "health", JOBS_QUESTION)},
 }
 """Maps a word that users try as a subcommand to what they must type, such as ``ready`` to ``check ready``."""
 

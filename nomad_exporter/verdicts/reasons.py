@@ -21,6 +21,10 @@ class Question(StrEnum):
     QUORUM = "quorum"
 
 
+JOBS_QUESTION = "jobs"
+"""The question whether jobs run as they should. It is not about an agent, so it is no member of ``Question``."""
+
+
 class VerdictReason(StrEnum):
     """The reason of a verdict. The value is the ``reason`` label of ``nomad_agent_verdict_reason``."""
 

@@ -67,14 +67,18 @@ def _response(
     question: Question, report: Mapping[str, Any], evaluations: Iterable[Evaluation], now: Instant
 ) -> Response:
     """Return the response with a report. Its header ``Age`` is the highest age of the verdicts it covers."""
-    compact = msgspec.json.encode({"verdict": question, **report})
-    body = msgspec.json.format(compact, indent=2) + b"\n"
     ages = [verdict_age(evaluation, question, now) for evaluation in evaluations]
-    known_ages = [age for age in ages if age is not None]
+    highest_age = max((age for age in ages if age is not None), default=None)
+    return json_response(200 if report["ok"] else 503, {"verdict": question, **report}, highest_age)
+
+
+def json_response(status: int, document: Mapping[str, Any], age: float | None) -> Response:
+    """Return a response with indented JSON, and with the header ``Age`` if the ``age`` in seconds is known."""
+    body = msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n"
     headers = {}
-    if known_ages:
-        headers["Age"] = str(int(max(0, *known_ages)))
-    return Response(200 if report["ok"] else 503, body, JSON, headers)
+    if age is not None:
+        headers["Age"] = str(int(max(0, age)))
+    return Response(status, body, JSON, headers)
 
 
 def _report(

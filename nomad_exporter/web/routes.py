@@ -8,6 +8,7 @@ from functools import partial
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.bridge import bridge
 from nomad_exporter.web.health import quorum, verdict
+from nomad_exporter.web.health_jobs import jobs
 from nomad_exporter.web.management import healthy, ready, reload
 from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.route import Route
@@ -60,6 +61,12 @@ _LINKED = (
         summary="the verdict quorum; without ?agent and with several agents, about each cluster or those of ?cluster",
         has_strict_query=True,
         is_slow=has_several_agents,
+    ),
+    _probe(
+        path="/health/jobs",
+        handler=jobs,
+        summary="whether the jobs run as they should; ?job, ?namespace, ?cluster and ?region select",
+        title="Jobs",
     ),
     Route(
         path="/sd",

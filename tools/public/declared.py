@@ -28,6 +28,9 @@ from nomad_exporter.regions.nodes.model import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
+from nomad_exporter.verdicts.jobs.region import GapReason
+from nomad_exporter.verdicts.jobs.report_entries import SelectionReason
+from nomad_exporter.verdicts.jobs.report_survey import Aspect
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.state import VoterHealth
@@ -156,6 +159,8 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_job_state{condition="*"}': Condition,
     'nomad_job_state{state="*"}': JobState,
     'nomad_node_status{status="*"}': NODE_STATUSES,
+    "/health/jobs details.not_checked: [*]": Aspect,
+    "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),
     "/sd labels: *": target_group(Snapshot(AN_AGENT), AN_AGENT.address)["labels"],

@@ -16,25 +16,32 @@ from typing import Any
 from msgspec import structs
 
 from nomad_exporter.agents.store import Store
-from nomad_exporter.cli.check.command import QUESTIONS
+from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, format_json
+from nomad_exporter.cli.check.result import Result, format_jobs_json, format_json
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.server.http import JSON, Response
+from nomad_exporter.verdicts.jobs.report import JobsReport, report_jobs
+from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines
+from nomad_exporter.verdicts.jobs.report_selection import select_jobs
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.text_output import format_lines
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from tests.support.answers import agent
+from tests.support.job_reports import MIXED_REGIONS, ask_jobs
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 
 HEALTHY = [f"2.0.5/healthy/{name}" for name in ("s1-follower", "s2-leader", "s3-follower", "c1-client")]
 OTHERS = ["2.0.5/no-leader/s3-follower", "2.0.5/frozen/s1-follower"]
 FLEETS = (*([name] for name in (*HEALTHY, *OTHERS)), HEALTHY, [*HEALTHY, *OTHERS])
 """Recorded agents: each alone, those of one cluster, and those of several clusters."""
+
+NAMED_JOBS = ("frontend", "payments", "backup", "unknown")
+JOB_QUERIES = ("", "job=", *(f"job={job}" for job in NAMED_JOBS))
 
 
 @cache
@@ -62,7 +69,8 @@ def _store(names: Iterable[str]) -> Store[Rendered]:
 @cache
 def _responses() -> list[tuple[str, Response]]:
     """Return path and response of requests without a selection, with every agent selected, and with an unknown one."""
-    return [
+    about_jobs = [("/health/jobs", ask_jobs(MIXED_REGIONS, query)) for query in JOB_QUERIES]
+    return about_jobs + [
         (route.path, handle(site_of(store), get(f"{route.path}?{query}"), NOW))
         for store in stores()
         for route in PROBE_ROUTES
@@ -83,6 +91,8 @@ def json_keys() -> Iterator[str]:
             yield from (f"{path} {key}" for key in _keys(json.loads(response.body)))
     for question, result in _results():
         yield from (f"check --json {key}" for key in _keys(json.loads(format_json(question, result))))
+    for report in _job_reports():
+        yield from (f"check jobs --json {key}" for key in _keys(json.loads(format_jobs_json(report))))
     yield from (f"--web.probe-listen-address {key}" for key in PUBLIC_KEYS)
 
 
@@ -128,10 +138,15 @@ def parameters() -> Iterator[str]:
 
 def _results() -> Iterator[tuple[str, Result]]:
     """Yield the results of a check of each fleet for each question, with and without names of agents."""
-    for store, question in product(stores(), QUESTIONS):
+    for store, question in product(stores(), AGENT_QUESTIONS):
         snapshots = [entry.snapshot for entry in store.entries()]
         for names in ((), [snapshot.agent.name for snapshot in snapshots]):
             yield question, check(question, snapshots, names, NOW, Thresholds())
+
+
+def _job_reports() -> list[JobsReport]:
+    """Return reports on all jobs, and on single jobs in several states."""
+    return [report_jobs(MIXED_REGIONS, select_jobs(job=job)) for job in ("", *NAMED_JOBS)]
 
 
 STATES: Mapping[bool, Sequence[CheckState]] = {
@@ -151,3 +166,9 @@ def check_lines() -> Iterator[str]:
                 lines = format_lines(question, [report._replace(state=state)] * number)
                 lines = lines.replace(f": {verdict.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()
+    for jobs_report in _job_reports():
+        answer = replace(jobs_report.answer, name="NAME", message="MESSAGE", remedy="REMEDY")
+        failing = [replace(entry, name="NAME", message="DETAIL", remedy="REMEDY") for entry in jobs_report.failing]
+        lines = format_jobs_lines(replace(jobs_report, answer=answer, failing=failing[:2]))
+        lines = re.sub(r"jobs: \w+: ", "jobs: REASON: ", lines).replace("DETAIL", "MESSAGE")
+        yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

@@ -33,7 +33,7 @@ from nomad_exporter.verdicts.verdict import Verdict
 def report_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:
     """Return a report on whether each cluster of the evaluated agents can lose any one voter."""
     snapshots = {evaluation.snapshot.agent.key: evaluation.snapshot for evaluation in evaluations}
-    regions = {cluster: _guess_region(agents) for cluster, agents in group_by_cluster(snapshots.values()).items()}
+    regions = {cluster: guess_region(agents) for cluster, agents in group_by_cluster(snapshots.values()).items()}
     with_regions = []
     for evaluation in evaluations:
         snapshot = evaluation.snapshot
@@ -61,7 +61,7 @@ def group_by_cluster(snapshots: Iterable[Snapshot]) -> Mapping[str, Sequence[Sna
     return clusters
 
 
-def _guess_region(snapshots: Sequence[Snapshot]) -> str:
+def guess_region(snapshots: Sequence[Snapshot]) -> str:
     """Return the region to assume for agents that have not reported a region. ``snapshots`` are of one cluster.
 
     Return an empty text if no server has reported a region either.

@@ -8,14 +8,14 @@ import io
 import os
 import socket
 import sys
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from nomad_exporter.cli.check.selection import agents_to_poll, select
+from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select
 from nomad_exporter.cli.errors import print_error, print_warnings
 from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
 from nomad_exporter.cli.options import from_context, options
@@ -28,14 +28,21 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
+
+if TYPE_CHECKING:
+    from nomad_exporter.verdicts.jobs.report import JobsReport
 
 UNKNOWN = 3
 """The exit code after an error, as in ``CheckState``. A caller would read any other code as a verdict."""
 
-QUESTIONS = (*map(str, Question), "health")
+AGENT_QUESTIONS = (*map(str, Question), "health")
+QUESTIONS = (*AGENT_QUESTIONS, JOBS_QUESTION)
+
 MAX_TIMEOUT = 60.0
+
+JOBS_TIMEOUT = 30.0
+"""The default timeout of ``check jobs``. Each service takes a request, and 10,000 requests take about this long."""
 
 _SINGLE_POLL: Mapping[str, Any] = {
     "interval": 3600.0,
@@ -51,22 +58,25 @@ _SINGLE_POLL: Mapping[str, Any] = {
 The intervals are so long that they limit neither the timeout nor the age of an answer. One failed poll decides.
 """
 
-_HELP = """Check agents once, without a running exporter.
+_HELP = """Check agents or jobs once, without a running exporter.
 
-Prints one line per agent, for quorum one per cluster, then the remedies; the exit code is the result.
+Prints one line per agent, for quorum one per cluster, for jobs a summary and the failing jobs, then the remedies; the
+exit code is the result.
 
 \b
 live    Would a restart of the agent help?
 ready   Can the agent do its work? (default)
 quorum  Can the cluster lose any one voter? With --agent: this server?
 health  What does Nomad itself report at /v1/agent/health?
+jobs    Do the jobs run as they should? With --job: this job?
 
 \b
 Exit codes:
 0  OK        all checks passed
 1  WARNING   a check failed, with --warn
 2  CRITICAL  a check failed
-3  UNKNOWN   the fault is not the agent's: a setting, token, certificate, name or proxy
+3  UNKNOWN   the fault is not the agent's: a setting, token, certificate, name or proxy;
+             for jobs, also an unknown job, or jobs that cannot be read
 
 A single failed poll fails the check, so use --wait before you act on a failure. For quorum, every agent that may be a
 server is polled, because each server is evidence."""
@@ -135,11 +145,14 @@ def _parameters() -> list[click.Parameter]:
             metavar="NAME",
             help="Name of a cluster to check; repeatable (default: all clusters).",
         ),
+        _job_option("job", "ID", "ID of the job to check, which then must not be stopped (default: all jobs)."),
+        _job_option("namespace", "NAME", "Namespace of the jobs to check (default: all namespaces)."),
+        _job_option("region", "NAME", "Region of the jobs to check (default: the regions of all configured agents)."),
         click.Option(
             ["--timeout", "check_timeout"],
             type=Value(_parse_timeout, "DURATION"),
             metavar="DURATION",
-            help="Timeout for the whole check, at most 1m (default: --poll.timeout).",
+            help="Timeout for the whole check, at most 1m (default: --poll.timeout; for jobs, 30s).",
         ),
         click.Option(
             ["--wait", "wait_seconds"],
@@ -152,6 +165,11 @@ def _parameters() -> list[click.Parameter]:
         ),
         click.Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON, with details."),
     ]
+
+
+def _job_option(name: str, metavar: str, help_text: str) -> click.Option:
+    """Return an option that selects jobs. It collects all its values, so that a second value is not lost silently."""
+    return click.Option([f"--{name}", f"selected_{name}s"], multiple=True, metavar=metavar, help=help_text)
 
 
 def _parse_timeout(text: str) -> float:
@@ -170,9 +188,17 @@ def _check(
     wait_seconds: float | None,
     warn: bool,
     as_json: bool,
+    selected_jobs: Sequence[str],
+    selected_namespaces: Sequence[str],
+    selected_regions: Sequence[str],
     **_: Any,
 ) -> int:
     """Run the check, print its result, and return the exit code."""
+    job = job_option_value(question, "--job", selected_jobs)
+    namespace = job_option_value(question, "--namespace", selected_namespaces)
+    region = job_option_value(question, "--region", selected_regions)
+    if question == JOBS_QUESTION and names:
+        raise click.UsageError("--agent does not apply to jobs; select with --job, --namespace, --cluster or --region")
     raw = from_context(context)
     # The file can override only the fields in ``defaults``, so remove the fixed fields from that set.
     raw = replace(raw, values={**raw.values, **_SINGLE_POLL}, defaults=raw.defaults - _SINGLE_POLL.keys())
@@ -184,9 +210,17 @@ def _check(
     selection = select(config, names, clusters)
     if wait_seconds is not None:
         # Waiting does not make a credential file readable, so fail at once.
-        _check_credentials(raw, file, config, agents_to_poll(question, selection.names, selection.listed))
+        _check_credentials(raw, file, config, question, selection)
         if not selection.listed:
-            _require_usable_seed(raw, file, config, selection.seeds)
+            _require_usable_seed(raw, file, config, question, selection.seeds)
+
+    if question == JOBS_QUESTION:
+        from nomad_exporter.cli.check.jobs import run_jobs_check
+        from nomad_exporter.verdicts.jobs.report_selection import select_jobs
+
+        jobs = select_jobs(job=job, namespace=namespace, region=region)
+        report = run_jobs_check(selection, jobs, config.poll.timeout, check_timeout or JOBS_TIMEOUT, wait_seconds)
+        return _print_jobs(report, warn=warn, as_json=as_json)
 
     from nomad_exporter.cli.check.result import downgrade_critical, format_json
     from nomad_exporter.cli.check.run import run_check
@@ -202,22 +236,37 @@ def _check(
     return result.state
 
 
-def _check_credentials(raw: RawSettings, file: File, config: Config, agents: Iterable[Agent]) -> None:
-    """Raise ConfigError or DocumentError if a credential file of the ``agents`` cannot be used."""
+def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
+    """Print a report on jobs, and return the exit code."""
+    from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
+    from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines
+
+    if warn:
+        report = downgrade_critical_jobs(report)
+    if as_json:
+        _print(format_jobs_json(report))
+    else:
+        _print(format_jobs_lines(report))
+    return report.state
+
+
+def _check_credentials(raw: RawSettings, file: File, config: Config, question: str, selection: Selection) -> None:
+    """Raise ConfigError or DocumentError if a credential file of the listed agents to poll cannot be used."""
     from nomad_exporter.config.credentials import check_credentials
 
-    keys = {agent.key for agent in agents}
+    keys = {agent.key for agent in agents_to_poll(question, selection.names, selection.listed)}
     positions = [position for position, agent in enumerate(config.agents) if agent.key in keys]
     entries = None
     if file.agents:
         entries = [file.agents[position] for position in positions]
     try:
-        check_credentials([config.agents[position] for position in positions], entries)
+        agents = [config.agents[position] for position in positions]
+        check_credentials(agents, entries, with_jobs_token=question == JOBS_QUESTION)
     except ConfigError as error:
         raise locate(error, raw, file) from None
 
 
-def _require_usable_seed(raw: RawSettings, file: File, config: Config, seeds: Collection[Seed]) -> None:
+def _require_usable_seed(raw: RawSettings, file: File, config: Config, question: str, seeds: Collection[Seed]) -> None:
     """Raise ConfigError or DocumentError if each of the ``seeds`` has a credential file that cannot be used.
 
     One usable seed is enough to go on, because seeds can be fallbacks for each other.
@@ -230,7 +279,7 @@ def _require_usable_seed(raw: RawSettings, file: File, config: Config, seeds: Co
             continue
         entries = [file.seeds[position]] if file.seeds else None
         try:
-            check_credentials([seed.agent], entries)
+            check_credentials([seed.agent], entries, with_jobs_token=question == JOBS_QUESTION)
         except ConfigError as error:
             errors.append(locate(error, raw, file))
         except DocumentError as error:

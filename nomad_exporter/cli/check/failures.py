@@ -63,7 +63,7 @@ def find_failures(snapshots: Iterable[Snapshot]) -> Failures:
             has_server_cut_short = True
         names_by_failure[in_brackets(failures[0])].append(snapshot.agent.name)
         for failure in failures:
-            kind = (failure.is_own, failure.is_foreign, _is_lack_of_time(failure))
+            kind = (failure.is_own, failure.is_foreign, is_lack_of_time(failure))
             first_of_kind.setdefault(kind, failure)
     return Failures(
         names={failure: format_list(names) for failure, names in names_by_failure.items()},
@@ -101,10 +101,11 @@ def with_remedy_for_failures(verdict: Verdict, failures: Sequence[Failure]) -> V
         return verdict
     if verdict.is_proven(failures) and verdict.reason is not VerdictReason.UNKNOWN:
         return verdict
-    if any(map(_is_lack_of_time, failures)):
+    if any(map(is_lack_of_time, failures)):
         return replace(verdict, own_remedy=NO_TIME_REMEDY)
     return replace(verdict, own_remedy=failure_remedy(failures[0]))
 
 
-def _is_lack_of_time(failure: Failure) -> bool:
+def is_lack_of_time(failure: Failure) -> bool:
+    """Return whether a poll has failed only because the check ran out of time."""
     return failure == NOT_POLLED or is_cut_short(failure)

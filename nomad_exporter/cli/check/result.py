@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from nomad_exporter.verdicts.jobs.report import JobsReport
+from nomad_exporter.verdicts.jobs.report_entries import Entry
+from nomad_exporter.verdicts.jobs.report_output import jobs_to_dict
 from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.text_output import worst_first
 
@@ -65,3 +69,20 @@ def _summarize(question: str, result: Result) -> Mapping[str, Any]:
         return to_dict(reports[0])
     failing = [report for report in reports if not report.verdict.ok]
     return summarize(question, len(reports), len(reports) - len(failing), failing)
+
+
+def downgrade_critical_jobs(report: JobsReport) -> JobsReport:
+    """Return the report on jobs with WARNING instead of CRITICAL."""
+    failing = [_downgrade_entry(entry) for entry in report.failing]
+    return replace(report, answer=_downgrade_entry(report.answer), failing=failing)
+
+
+def _downgrade_entry(entry: Entry) -> Entry:
+    if entry.state is CheckState.CRITICAL:
+        return replace(entry, state=CheckState.WARNING)
+    return entry
+
+
+def format_jobs_json(report: JobsReport) -> str:
+    """Return the JSON object of ``/health/jobs``, with the state of the check added."""
+    return json.dumps({"verdict": JOBS_QUESTION, **jobs_to_dict(report), "state": report.state.name}, indent=2)

@@ -1,4 +1,4 @@
-"""Which agents a check is about, according to ``--agent`` and ``--cluster``, and which agents it must poll for them."""
+"""What a check is about, according to ``--agent``, ``--cluster`` and ``--job``, and which agents it must poll."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from nomad_exporter.base.text import list_known
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, shared_names
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +36,20 @@ def select(config: Config, names: Collection[str], clusters: Collection[str]) ->
     if config.own_agent and not names and not clusters:
         return Selection(listed, seeds, frozenset({config.own_agent}))
     return Selection(listed, seeds, frozenset(names))
+
+
+def job_option_value(question: str, flag: str, values: Sequence[str]) -> str:
+    """Return the value of a flag that selects jobs, or an empty text without the flag. Raises UsageError."""
+    if not values:
+        return ""
+    if question != JOBS_QUESTION:
+        raise click.UsageError(f"{flag} applies only to the question jobs (got {question}); use check jobs {flag}")
+    if len(set(values)) > 1:
+        raise click.UsageError(f"{flag} must be given once (got {len(values)} values)")
+    # A script with an unset variable would otherwise ask about all jobs.
+    if not values[0]:
+        raise click.UsageError(f"{flag} must not be empty")
+    return values[0]
 
 
 def agents_to_poll(question: str, names: Collection[str], agents: Sequence[Agent]) -> list[Agent]:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Protocol, TypeVar
 
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.result import Result
 from nomad_exporter.verdicts.report import CheckState
 
 ATTEMPT_INTERVAL = 1.0
@@ -22,7 +22,17 @@ certificate may be renewed while its agent restarts.
 """
 
 
-def wait(attempt: Callable[[float], Result], clock: Clock, sleep: Callable[[float], object], seconds: float) -> Result:
+class _HasState(Protocol):
+    """The result of an attempt."""
+
+    @property
+    def state(self) -> CheckState: ...
+
+
+_R = TypeVar("_R", bound=_HasState)
+
+
+def wait(attempt: Callable[[float], _R], clock: Clock, sleep: Callable[[float], object], seconds: float) -> _R:
     """Repeat ``attempt`` for ``seconds`` until its state is OK, and return the last result.
 
     ``attempt`` receives the time that it may take.

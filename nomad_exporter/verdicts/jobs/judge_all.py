@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from fnmatch import fnmatchcase
@@ -11,9 +10,8 @@ from fnmatch import fnmatchcase
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
 from nomad_exporter.verdicts.jobs.judge import judge_job
 from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.tally import tally_jobs, tally_namespaces
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
-
-_RANKS: Mapping[Condition, int] = {condition: rank for rank, condition in enumerate(Condition)}
 
 
 def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | None, now: float) -> JudgedJobs:
@@ -64,15 +62,11 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
 
 
 def _summarize(critical: tuple[str, ...], jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:
-    not_ok = [judged for judged in by_key.values() if judged.verdict.condition is not Condition.OK]
-    not_ok.sort(key=lambda judged: (_RANKS[judged.verdict.condition], judged.job.key))
-    counts = Counter(judged.verdict.condition for judged in not_ok)
-    counts[Condition.OK] = len(by_key) - len(not_ok)
     return JudgedJobs(
         jobs=jobs,
         by_key=by_key,
-        not_ok=tuple(not_ok),
-        counts={condition: counts[condition] for condition in Condition},
+        tally=tally_jobs(by_key.values()),
+        tally_by_namespace=tally_namespaces(by_key.values()),
         critical=critical,
         judged_at=now,
         valid_until=min((judged.verdict.valid_until for judged in by_key.values()), default=math.inf),

@@ -10,6 +10,7 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
 from nomad_exporter.verdicts.jobs.deployments import describe_deployment
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
+from nomad_exporter.verdicts.jobs.tally import Tally
 from nomad_exporter.verdicts.jobs.texts import join_causes
 
 
@@ -73,13 +74,22 @@ class JudgedJobs:
 
     jobs: Jobs
     by_key: Mapping[JobKey, JudgedJob]
-    not_ok: tuple[JudgedJob, ...]
-    """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
-    counts: Mapping[Condition, int]
-    """The number of jobs in each condition, zeros included."""
+    tally: Tally
+    tally_by_namespace: Mapping[str, Tally]
+    """The tally of each namespace that has a job, in the order of the names."""
     critical: tuple[str, ...] = ()
     """The patterns that have selected the critical jobs."""
     judged_at: float = -math.inf
     """The Unix timestamp at which the verdicts were last examined one by one."""
     valid_until: float = math.inf
     """The Unix timestamp at which the first verdict expires."""
+
+    @property
+    def not_ok(self) -> tuple[JudgedJob, ...]:
+        """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
+        return self.tally.not_ok
+
+    @property
+    def counts(self) -> Mapping[Condition, int]:
+        """The number of jobs in each condition, zeros included."""
+        return self.tally.counts

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.cli.check.command import QUESTIONS
+from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY
 from nomad_exporter.cli.check.polls import NOT_POLLED
 from nomad_exporter.cli.check.reports import check, required_sources
@@ -36,7 +36,7 @@ from tests.unit.cli.check.once import (
 )
 
 
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", AGENT_QUESTIONS)
 def test_required_sources_depend_on_question(question: str) -> None:
     needed = {
         "live": {HEALTH},
@@ -87,7 +87,7 @@ def test_check_uses_configured_thresholds() -> None:
 # Statuses.
 
 
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", AGENT_QUESTIONS)
 def test_healthy_cluster_is_ok_for_every_question(question: str) -> None:
     report = report_of(question, server(1), server(2), server(3))
 
@@ -129,7 +129,7 @@ def test_every_response_of_nomad_is_live(failure: Failure, state: CheckState) ->
     assert report_of("live", failed(1, failure)).state is expected
 
 
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", AGENT_QUESTIONS)
 @pytest.mark.parametrize(
     ("failure", "questions_with_yes"),
     [
@@ -151,7 +151,7 @@ def test_remedy_of_failed_poll_is_that_of_failure(
         assert (verdict.ok, verdict.remedy) == (False, FAILURE_REASONS[failure.reason].remedy)
 
 
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", AGENT_QUESTIONS)
 @pytest.mark.parametrize(
     "fleet",
     [
@@ -171,7 +171,7 @@ def test_message_does_not_repeat_the_reason(question: str, fleet: list[Snapshot]
         assert f"{repeated}:" not in report.verdict.message
 
 
-@pytest.mark.parametrize("question", QUESTIONS)
+@pytest.mark.parametrize("question", AGENT_QUESTIONS)
 def test_agent_that_was_not_polled_is_unknown(question: str) -> None:
     report = report_of(question, failed(1, NOT_POLLED), server(2), server(3))
 

@@ -1,0 +1,99 @@
+"""The reads of ``check jobs``: the selected jobs of one region, read from its leader through one of its agents."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from nomad_exporter.agents.poller import Wire
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.cli.check.job_regions import Access, is_server
+from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.regions.jobs.model import Jobs
+from nomad_exporter.regions.jobs.options import JobOptions
+from nomad_exporter.regions.jobs.source import read_jobs
+from nomad_exporter.verdicts.jobs.report_selection import JobSelection
+
+MAX_AGENTS = 3
+"""How many agents of a region are asked in turn."""
+
+READ_SECONDS = 10.0
+"""The timeout of one read. An agent that hangs then leaves time for the next agent."""
+
+MIN_READ_SECONDS = 0.5
+"""The time that must be left to go on with another read."""
+
+OUT_OF_TIME = Failure(
+    FailureReason.TIMEOUT,
+    "the check had too little time to read all jobs",
+    remedy="Raise --timeout, add --wait, or check fewer jobs with --namespace or --job.",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class JobsRead:
+    """The jobs of a region, the agent that was asked, and when the newest read ended."""
+
+    jobs: Jobs
+    agent: Snapshot
+    ended: Instant
+
+
+@dataclass(frozen=True, slots=True)
+class JobReader:
+    """Reads the selected jobs. ``connect`` returns an agent's transport."""
+
+    selection: JobSelection
+    connect: Callable[[Agent], Wire]
+    clock: Clock
+
+    def read(self, access: Access, previous: Jobs | None, deadline: Instant) -> JobsRead | Failure:
+        """Read the jobs of a region before the ``deadline``. After a failure, ask the next agent.
+
+        Only what has changed since the ``previous`` answer is requested. If all agents fail, return the first failure.
+        """
+        failures = []
+        for agent in access.agents[:MAX_AGENTS]:
+            jobs = self._read_all(agent, previous, deadline)
+            if isinstance(jobs, Jobs):
+                return JobsRead(jobs, agent, self.clock())
+            failures.append(jobs.at(agent.agent.name))
+            if deadline.since(self.clock()) < MIN_READ_SECONDS:
+                break
+        return failures[0]
+
+    def _read_all(self, agent: Snapshot, previous: Jobs | None, deadline: Instant) -> Jobs | Failure:
+        """Repeat the read as long as that leaves fewer selected jobs unread, because one read has a limited size."""
+        options = self._options(agent)
+        send = self.connect(agent.agent).get
+        jobs = previous
+        unread_before: int | None = None
+        while True:
+            outcome = read_jobs(options, send, self.clock, min(READ_SECONDS, deadline.since(self.clock())), jobs)
+            is_out_of_time = deadline.since(self.clock()) < MIN_READ_SECONDS
+            if isinstance(outcome, Failure):
+                # A job that this attempt has already found broken is a better answer than a timeout.
+                if jobs and unread_before and is_out_of_time:
+                    return replace(jobs, failure=OUT_OF_TIME)
+                return outcome
+            jobs = outcome
+            unread = sum(1 for key, job in jobs.by_key.items() if not job.is_read and options.selects(key))
+            if unread == 0 or (unread_before is not None and unread >= unread_before):
+                return jobs
+            if is_out_of_time:
+                return replace(jobs, failure=jobs.failure or OUT_OF_TIME)
+            unread_before = unread
+
+    def _options(self, agent: Snapshot) -> JobOptions:
+        answer = agent.server_answer
+        return JobOptions(
+            only_id=self.selection.job,
+            only_namespace=self.selection.namespace,
+            has_jobs_token=is_server(agent) and agent.agent.credentials.jobs_token_file is not None,
+            version=answer.version if answer else "",
+            # One poll cannot show whether a server keeps up with its leader, and a client does not say which server
+            # it asks. So the leader must answer.
+            allows_stale=False,
+        )

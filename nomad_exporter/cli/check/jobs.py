@@ -1,0 +1,176 @@
+"""The steps of ``check jobs``: find an agent of each region, read the jobs through it, judge them, and report."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import cache, partial
+
+from nomad_exporter.agents.poller import Wire
+from nomad_exporter.app.open_files import raise_file_limit
+from nomad_exporter.base import clock, logs
+from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.base.text import format_list
+from nomad_exporter.cli.check.budget import plan_budget, polling_seconds
+from nomad_exporter.cli.check.collect import Collector
+from nomad_exporter.cli.check.job_reads import OUT_OF_TIME, JobReader, JobsRead
+from nomad_exporter.cli.check.job_regions import (
+    SOURCES,
+    Access,
+    choose_candidates,
+    find_access,
+    find_unplaced,
+    is_server,
+)
+from nomad_exporter.cli.check.polls import GRACE_SECONDS
+from nomad_exporter.cli.check.search import Search
+from nomad_exporter.cli.check.selection import Selection
+from nomad_exporter.cli.check.threads import run_until
+from nomad_exporter.cli.check.wait import wait
+from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.regions.jobs.model import Obstacle
+from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
+from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
+from nomad_exporter.verdicts.jobs.report import JobsReport, report_jobs
+from nomad_exporter.verdicts.jobs.report_selection import JobSelection
+from nomad_exporter.verdicts.reasons import Question
+
+SEARCH_SHARE = 0.5
+"""The largest share of an attempt's time that finding the agents may take. The reads get the rest."""
+
+_OBSTACLE_REMEDIES: Mapping[Obstacle, str] = {
+    Obstacle.PERMISSION: "Set --nomad.token-file or NOMAD_TOKEN to a valid token that has the capabilities list-jobs "
+    "and read-job-scaling; see docs/jobs.md.",
+    Obstacle.VERSION: "Upgrade the servers to Nomad 1.4 or later.",
+}
+"""The remedies for a check. Those of the exporter name settings that a check does not have."""
+
+_log = logs.get_logger(__name__)
+
+
+def run_jobs_check(
+    selection: Selection, jobs: JobSelection, poll_timeout: float, timeout: float, wait_seconds: float | None
+) -> JobsReport:
+    """Return the report on the selected ``jobs``, and print the warnings that come up on the way.
+
+    One attempt takes at most ``timeout`` seconds. With ``wait_seconds``, repeat the attempt until the answer is yes.
+    """
+
+    @cache
+    def warn_once(warning: str) -> None:
+        print_warnings([warning])
+
+    credentials = SharedCredentials(warn=warn_once)
+    network = Network()
+
+    @cache
+    def connect(agent: Agent) -> Wire:
+        return Transport(agent, credentials, network)
+
+    attempt_seconds = polling_seconds(timeout, time.process_time())
+    check = JobsCheck(selection, jobs, poll_timeout, connect=connect, clock=clock.now, warn=warn_once)
+    if wait_seconds is None:
+        return check.attempt(attempt_seconds)
+    return wait(lambda seconds: check.attempt(min(seconds, attempt_seconds)), clock.now, time.sleep, wait_seconds)
+
+
+class JobsCheck:
+    """The attempts of one check. While all reads succeed, an attempt reuses the agents and the answers of the last."""
+
+    def __init__(
+        self,
+        selection: Selection,
+        jobs: JobSelection,
+        poll_timeout: float,
+        *,
+        connect: Callable[[Agent], Wire],
+        clock: Clock,
+        warn: Warn,
+    ) -> None:
+        self._seeds = [replace(seed, servers_only=True) for seed in selection.seeds]
+        self._search = Search(selection.listed, self._seeds, Question.READY, names=())
+        self._reader = JobReader(jobs, connect, clock)
+        self._jobs = jobs
+        self._poll_timeout = poll_timeout
+        self._connect = connect
+        self._clock = clock
+        self._warn = warn
+        self._regions: Sequence[Access] = ()
+        self._reads: dict[int, JobsRead | Failure] = {}
+        """The outcome of the newest read of each selected region, by the region's position in ``_regions``."""
+
+    def attempt(self, seconds: float) -> JobsReport:
+        """Return the report on the jobs as they are now, within ``seconds``."""
+        deadline = self._clock() + seconds
+        if not self._can_reuse_agents():
+            self._regions = self._find_regions(min(self._poll_timeout, seconds * SEARCH_SHARE))
+            self._reads = {}
+        self._reads = self._read_regions(deadline)
+        now = self._clock()
+        regions = [self._judge(access, self._reads.get(position), now) for position, access in enumerate(self._regions)]
+        return report_jobs(regions, self._jobs)
+
+    def _can_reuse_agents(self) -> bool:
+        selected = [position for position, access in enumerate(self._regions) if self._jobs.includes(access.region)]
+        return bool(selected) and all(isinstance(self._reads.get(position), JobsRead) for position in selected)
+
+    def _find_regions(self, seconds: float) -> Sequence[Access]:
+        """Poll the agents within ``seconds``, and return the way to each region. Discovery may fail."""
+        seconds_left = self._search.run(seconds, self._warn)
+        for warning in self._search.warnings:
+            self._warn(warning)
+        candidates = choose_candidates(self._search.agents, self._seeds)
+        collector = Collector(self._connect, self._clock, plan_budget(seconds, len(candidates), raise_file_limit()))
+        collector.poll(candidates, SOURCES, seconds_left)
+        unplaced = find_unplaced(collector.snapshots())
+        if unplaced:
+            self._warn(
+                f"No leader is reached through {format_list(unplaced)}. If that is another region, its jobs are not "
+                "checked. Set the key region of each agent in --config.file."
+            )
+        return find_access(collector.snapshots())
+
+    def _read_regions(self, deadline: Instant) -> dict[int, JobsRead | Failure]:
+        """Read all selected regions at the same time."""
+        readable = {
+            position: access
+            for position, access in enumerate(self._regions)
+            if access.agents and self._jobs.includes(access.region)
+        }
+        outcomes: dict[int, JobsRead | Failure] = dict.fromkeys(readable, OUT_OF_TIME)
+
+        def read(position: int) -> None:
+            outcomes[position] = self._read_safely(readable[position], self._reads.get(position), deadline)
+
+        reads = [partial(read, position) for position in readable]
+        run_until(deadline + GRACE_SECONDS, self._clock, reads, len(reads))
+        return dict(outcomes)  # A thread that is still busy must not change the result.
+
+    def _read_safely(self, access: Access, before: JobsRead | Failure | None, deadline: Instant) -> JobsRead | Failure:
+        """Read one region. Return an internal error as a failure, too."""
+        previous = before.jobs if isinstance(before, JobsRead) else None
+        try:
+            return self._reader.read(access, previous, deadline)
+        except Exception as error:  # noqa: BLE001  # An error that ended the thread would look like a timeout.
+            _log.internal_error(error, during="poll", source="jobs")
+            return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
+
+    def _judge(self, access: Access, read: JobsRead | Failure | None, now: Instant) -> RegionJobs:
+        """Return the verdicts about the jobs of a region, or why there are none."""
+        if read is None:
+            return RegionJobs(access.region, access.gap or JobsGap(GapReason.UNREAD, "the region is not selected", ""))
+        if isinstance(read, Failure):
+            return RegionJobs(access.region, failure_gap(read))
+        agent = read.agent.agent
+        if agent.credentials.jobs_token_file and not is_server(read.agent):
+            self._warn(f"The jobs token is not used, because {agent.address} is not a server.")
+        if read.jobs.obstacle:
+            gap = replace(obstacle_gap(read.jobs.obstacle), remedy=_OBSTACLE_REMEDIES[read.jobs.obstacle])
+            return RegionJobs(access.region, gap)
+        return RegionJobs(access.region, judge_jobs((), read.jobs, None, now.wall), now.since(read.ended))
