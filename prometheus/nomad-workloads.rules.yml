@@ -151,8 +151,8 @@ groups:
             CPU is lacking: they need {{ . | first | value | printf "%.0f" }} MHz. {{ end -}}
             {{ with printf "max(nomad_nomad_blocked_evals_job_memory%s) > 0" $job | query -}}
             Memory is lacking: they need {{ . | first | value | printf "%.0f" }} MiB. {{ end -}}
-            Allocations that already run are not affected.
-            First look: `nomad job status`, under Placement Failure.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            under Placement Failure.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsQueued'
 
       # An allocation is also pending between two restarts of its task, which has its own alert.
@@ -168,7 +168,8 @@ groups:
             has allocations that are placed and do not start: {{ $value }}.
           description: >-
             They wait for a template, an image, a volume or their next restart; more clients do not help.
-            First look: `nomad job status`, then the events in `nomad alloc status`.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            then the events in `nomad alloc status`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       - alert: NomadAllocationsFailing
@@ -183,11 +184,12 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has not recovered from failed allocations: {{ $value }} in the last day.
           description: >-
-            Nomad waits longer before each replacement, or has given up.
-            First look: `nomad job status`, then `nomad alloc status` of a failed allocation.
+            Telemetry does not tell how many allocations should run, or whether Nomad will replace the failed ones.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            then `nomad alloc status` of a failed allocation.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsFailing'
 
-      # Nomad replaces them. The tickets are NomadNodeDown, and NomadAllocationsQueued if no client has room.
+      # Nomad usually replaces them. The warnings are NomadNodeDown, and NomadAllocationsQueued if no client has room.
       - alert: NomadAllocationsLost
         expr: |
           sum without (task_group, status) (sum_over_time(nomad:job_allocations:increase{status="lost"}[15m]))
@@ -199,8 +201,9 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
-            Nomad replaces them on other clients. If the client is only cut off, they still run there, too.
-            First look: `nomad node status`.
+            If the client is only cut off, they still run there, beside any replacements.
+            First look: `nomad node status`, then
+            `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsLost'
 
       - alert: NomadTaskRestarting
@@ -215,7 +218,8 @@ groups:
             {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} restarted {{ $value }} times in an hour.
           description: >-
             Its allocation has not failed, so Nomad does not move it, and shows the job as running.
-            First look: `nomad job status`, then the events in `nomad alloc status`.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            then the events in `nomad alloc status`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskRestarting'
 
       # Nomad calls them ready. Those that it calls waiting are delayed on purpose, and blocked ones wait for a client.

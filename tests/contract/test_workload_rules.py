@@ -1,11 +1,12 @@
 """The rules for Nomad's own telemetry on a real promtool, with the series of real agents."""
 
 import re
+import shlex
 
 import pytest
 
 from tests.support.profiles import share
-from tests.support.rule_tests import START, RuleTest, alert_texts, begun, changed, ended, interrupted
+from tests.support.rule_tests import START, RuleTest, alert_texts, begun, changed, ended, firing_alerts, interrupted
 from tests.support.telemetry import METRIC, NOT_RECORDED, recorded_labels, scraped
 from tools.rules import WORKLOAD_RULES, load_alerts
 
@@ -236,10 +237,10 @@ NO_CPU = ("job_cpu", steps(0))
 @pytest.mark.parametrize(
     ("series", "beginning"),
     [
-        (TOO_BIG, "CPU is lacking: they need 500000 MHz. Allocations"),
-        (renamed(TOO_BIG, "too-big", r"c++(\"\\E/periodic-1"), "CPU is lacking: they need 500000 MHz. Allocations"),
-        (changed(TOO_BIG, NO_CPU, ("job_memory", steps(4096))), "Memory is lacking: they need 4096 MiB. Allocations"),
-        (changed(TOO_BIG, NO_CPU), "Allocations that already run"),
+        (TOO_BIG, "CPU is lacking: they need 500000 MHz. First look"),
+        (renamed(TOO_BIG, "too-big", r"c++(\"\\E/periodic-1"), "CPU is lacking: they need 500000 MHz. First look"),
+        (changed(TOO_BIG, NO_CPU, ("job_memory", steps(4096))), "Memory is lacking: they need 4096 MiB. First look"),
+        (changed(TOO_BIG, NO_CPU), "First look"),
     ],
     ids=["cpu", "odd name", "memory", "constraint"],
 )
@@ -247,3 +248,18 @@ def test_queued_job_names_what_is_lacking(series, beginning, tmp_path):
     texts = alert_texts(series, "NomadAllocationsQueued", 20, tmp_path, WORKLOAD_RULES)
 
     assert texts["description"].startswith(beginning)
+
+
+def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
+    slow = submitted("slow", starting=steps(1))
+    restarting = counter(steps(*range(2, 80, 3)), allocation="other")
+    faults = TOO_BIG | CRASHED | web(lost=steps(1, 2, every=40)) | slow | restarting
+    series = renamed(faults, 'exported_job="', "exported_job=\"-it's-")
+    names = {name for firing in (QUEUED, PENDING, FAILING, LOST, RESTARTING) for name, _ in firing}
+
+    alerts = firing_alerts(series, names, 46, tmp_path, WORKLOAD_RULES)
+
+    assert {labels["alertname"] for labels, _ in alerts} == names
+    for labels, texts in alerts:
+        command = re.search(r"`(nomad job .*?)`", texts["description"])[1]
+        assert shlex.split(command) == ["nomad", "job", "status", "-namespace", "default", "--", labels["nomad_job"]]
