@@ -22,7 +22,7 @@ route:
       group_by: [alertname, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
       group_wait: 10s
       repeat_interval: 1h
-    - matchers: [alertname=~"NomadJobDown|NomadDeployment.+|NomadPeriodicJob.+|NomadBatchJobFailed", severity="warning"]
+    - matchers: [alertname=~"NomadJobDown|NomadDeploymentFailed|NomadDeploymentStuck|NomadDeploymentAwaitsPromotion|NomadPeriodicJobFailed|NomadPeriodicJobOverdue|NomadBatchJobFailed", severity="warning"]
       group_by: [alertname, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
       group_wait: 10s
     # A lost client or a full cluster raises these warnings for many jobs at once, so each of them is one notification.

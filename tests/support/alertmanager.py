@@ -35,6 +35,18 @@ class Alertmanager:
         found = send("GET", f"{self.url}/api/v2/alerts", params=query).json()
         return [alert["labels"] for alert in found]
 
+    def groups(self, job: str) -> list[tuple[str, list[Labels]]]:
+        """Return the receiver and the alerts of each group with alerts of a scrape job. A group is one notification."""
+        found = send("GET", f"{self.url}/api/v2/alerts/groups", params={"filter": f'job="{job}"'}).json()
+        return [(group["receiver"]["name"], [alert["labels"] for alert in group["alerts"]]) for group in found]
+
+
+def receiver_of(labels: Labels, config: Path = CONFIG) -> str:
+    """Return the receiver to which a configuration routes an alert."""
+    command = [require_tool("amtool"), "config", "routes", "test", f"--config.file={config}"]
+    command += [f"{name}={value}" for name, value in labels.items()]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
 
 @contextlib.contextmanager
 def running_alertmanager(folder: Path) -> Iterator[Alertmanager]:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import pytest
+import yaml
 
-from tests.support.alertmanager import CONFIG, Alertmanager, Labels, running_alertmanager
+from nomad_exporter.config.jobs import JobsConfig
+from tests.support.alertmanager import CONFIG, Alertmanager, Labels, receiver_of, running_alertmanager
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually
-from tools.rules import load_alerts
+from tools.rules import JOB_RULES, load_alerts
 
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
 
@@ -30,6 +33,15 @@ NO_LEADER = alert("NomadNoLeader", **CLUSTER)
 LATE_CLIENTS = alert("NomadClientsNotReady", **CLUSTER)
 NO_EXPORTER = alert("NomadExporterDown")
 
+
+def of_job(name: str, severity: str = "warning", **labels: str) -> Labels:
+    """Return an alert about the job shop/web, unless ``labels`` say otherwise."""
+    return alert(name, severity, **{**CLUSTER, "nomad_namespace": "shop", "nomad_job": "web", **labels})
+
+
+JOB_DOWN = of_job("NomadJobDown")
+CRITICAL_JOB_DOWN = of_job("NomadJobDown", "critical")
+
 INHIBITED = {
     "no leader, late clients": (NO_LEADER, LATE_CLIENTS),
     "no leader, lost contact": (NO_LEADER, alert("NomadLeaderContactLost", "warning", agent="s1", **CLUSTER)),
@@ -44,6 +56,16 @@ INHIBITED = {
         alert("NomadPollFailing", "warning", reason="proxy", **CLUSTER),
     ),
     "page, ticket": (LATE_CLIENTS, {**LATE_CLIENTS, "severity": "warning"}),
+    "no leader, overdue job": (NO_LEADER, of_job("NomadPeriodicJobOverdue")),
+    "no leader, unread jobs": (NO_LEADER, alert("NomadJobsUnread", "warning", **CLUSTER)),
+    "failed polls, unread jobs": (
+        alert("NomadPollFailing", "warning", reason="timeout", **CLUSTER),
+        alert("NomadJobsUnread", "warning", **CLUSTER),
+    ),
+    "job down, not starting": (JOB_DOWN, of_job("NomadJobNotStarting")),
+    "job down, degraded": (CRITICAL_JOB_DOWN, of_job("NomadJobDegraded", "critical")),
+    "job not starting, stuck deployment": (of_job("NomadJobNotStarting"), of_job("NomadDeploymentStuck")),
+    "degraded job, failed deployment": (of_job("NomadJobDegraded"), of_job("NomadDeploymentFailed")),
 }
 
 KEPT = {
@@ -61,6 +83,11 @@ KEPT = {
         alert("NomadCertificateExpiring", "warning", agent="s2", **CLUSTER),
     ),
     "alert of others": (NO_EXPORTER, alert("KubePodNotReady", "warning")),
+    "no leader, job down": (NO_LEADER, JOB_DOWN),
+    "critical job, another job": (CRITICAL_JOB_DOWN, of_job("NomadJobDown", nomad_job="cart")),
+    "critical job, another namespace": (CRITICAL_JOB_DOWN, of_job("NomadJobDown", nomad_namespace="dev")),
+    "job down, another job degraded": (JOB_DOWN, of_job("NomadJobDegraded", nomad_job="cart")),
+    "job down, more severe alert": (JOB_DOWN, of_job("NomadJobDegraded", "critical")),
 }
 
 
@@ -89,6 +116,93 @@ def test_alerts_about_different_things_are_both_sent(
     assert all(labels in active for labels in sent)
 
 
+GUESSES = ("NomadAllocationsQueued", "NomadAllocationsPending", "NomadAllocationsFailing", "NomadTaskRestarting")
+
+ABOUT_A_JOB = [
+    (rule["alert"], rule["labels"]["severity"]) for rule in load_alerts([JOB_RULES]) if "nomad_job" in rule["expr"]
+]
+"""The name and the severity of each alert about the state of one job."""
+
+FAULTS_OF_A_JOB = [(name, severity) for name, severity in ABOUT_A_JOB if name != "NomadDeploymentAwaitsPromotion"]
+
+
+@pytest.mark.parametrize(("name", "severity"), FAULTS_OF_A_JOB)
+def test_state_of_a_job_inhibits_the_guesses_about_that_job_unless_they_are_more_severe(
+    alertmanager: Alertmanager, request: pytest.FixtureRequest, name: str, severity: str
+) -> None:
+    cluster = request.node.name  # Alerts from telemetry have no label job, so each test has a cluster of its own.
+    state = of_job(name, severity, nomad_cluster=cluster, job="nomad", meta_team="shop")
+    guesses = [of_job(guess, nomad_cluster=cluster) for guess in GUESSES]
+    critical_guess = of_job("NomadTaskRestarting", "critical", nomad_cluster=cluster, task="db")
+    others = [{**guesses[0], label: "other"} for label in ("nomad_job", "nomad_namespace", "nomad_region")]
+    kept = [state, *others] if severity == "critical" else [state, *others, critical_guess]
+    alertmanager.send([state, *guesses, critical_guess, *others])
+
+    def has_only_kept() -> bool:
+        active = [labels for labels in alertmanager.active() if labels.get("nomad_cluster") == cluster]
+        return len(active) == len(kept) and all(labels in active for labels in kept)
+
+    eventually(has_only_kept)
+
+
+def notifications(alertmanager: Alertmanager, alerts: Sequence[Labels], job: str) -> list[tuple[str, list[str]]]:
+    """Send alerts with a scrape job of their own. Return the receiver and the Nomad jobs of each group of them."""
+    alertmanager.send([{**labels, "job": job} for labels in alerts])
+    eventually(lambda: sum(len(members) for _, members in alertmanager.groups(job)) == len(alerts))
+    groups = alertmanager.groups(job)
+    return sorted((receiver, sorted(labels["nomad_job"] for labels in members)) for receiver, members in groups)
+
+
+@pytest.mark.parametrize(("name", "severity"), ABOUT_A_JOB)
+def test_job_has_a_notification_of_its_own_except_for_the_warnings_that_a_lost_client_raises(
+    alertmanager: Alertmanager, request: pytest.FixtureRequest, name: str, severity: str
+) -> None:
+    alerts = [of_job(name, severity, nomad_job=job) for job in ("a", "b")]
+    expected = [("tickets", ["a"]), ("tickets", ["b"])]
+    if severity == "critical":
+        expected = [("pager", ["a"]), ("pager", ["b"])]
+    elif name in ("NomadJobNotStarting", "NomadJobDegraded", "NomadJobUnplaceable"):
+        expected = [("tickets", ["a", "b"])]
+
+    assert notifications(alertmanager, alerts, request.node.name) == expected
+
+
+def test_job_that_goes_down_does_not_wait_for_its_earlier_notification(alertmanager: Alertmanager) -> None:
+    alerts = [of_job("NomadDeploymentAwaitsPromotion"), JOB_DOWN]
+
+    assert notifications(alertmanager, alerts, "earlier") == [("tickets", ["web"]), ("tickets", ["web"])]
+
+
+def seconds(duration: str) -> int:
+    return int(duration[:-1]) * {"s": 1, "m": 60}[duration[-1]]
+
+
+@pytest.mark.parametrize(("severity", "route"), [("critical", 0), ("warning", 1)])
+def test_waits_for_a_job_that_is_down_add_up_to_less_than_three_minutes(severity: str, route: int) -> None:
+    group = yaml.safe_load(JOB_RULES.read_text())["groups"][0]
+    named = (rule for rule in group["rules"] if rule.get("alert") == "NomadJobDown")
+    [rule] = [rule for rule in named if rule["labels"]["severity"] == severity]
+    routes = yaml.safe_load(CONFIG.read_text())["route"]["routes"]
+    longest_scrape_interval = "1m"
+    waits = (longest_scrape_interval, group["interval"], rule["for"], routes[route]["group_wait"])
+
+    assert f'severity="{severity}"' in routes[route]["matchers"]
+    assert JobsConfig().interval + sum(map(seconds, waits)) < 180
+
+
+def test_documented_route_sends_the_jobs_of_a_team_to_its_receiver(tmp_path: Path) -> None:
+    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", CONFIG.with_name("README.md").read_text(), re.DOTALL)
+    config = yaml.safe_load(CONFIG.read_text())
+    config["route"]["routes"][:0] = yaml.safe_load(documented)
+    config["receivers"].append({"name": "shop"})
+    file = tmp_path / "alertmanager.yml"
+    file.write_text(yaml.safe_dump(config))
+
+    receivers = [receiver_of({**CRITICAL_JOB_DOWN, "meta_team": team}, file) for team in ("shop", "other")]
+
+    assert receivers == ["shop", "pager"]
+
+
 @pytest.mark.parametrize("cause", ["NomadNoLeader", "NomadExporterDown"])
 def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, cause: str) -> None:
     """A label that is missing on both sides counts as equal."""
@@ -101,9 +215,7 @@ def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, cause
 
 @pytest.mark.parametrize(("severity", "receiver"), [("critical", "pager"), ("warning", "tickets"), ("info", "nobody")])
 def test_severity_selects_the_receiver(severity: str, receiver: str) -> None:
-    command = [require_tool("amtool"), "config", "routes", "test", f"--config.file={CONFIG}", f"severity={severity}"]
-
-    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip() == receiver
+    assert receiver_of({"severity": severity}) == receiver
 
 
 def test_amtool_accepts_the_example() -> None:

@@ -7,7 +7,7 @@
 # Thresholds, beside the `for` of each alert:
 #   interval  NomadJobDown notifies within 3 minutes: 30s until the exporter reads the job, at most 1m until the scrape,
 #             15s until the evaluation, 1m of `for`, and 10s of group_wait.
-#   [3m]      how long a sample counts while jobs are not read: one lost scrape does not restart a long `for`.
+#   [3m]      how long a state is kept while jobs are not read: one lost scrape does not restart a long `for`.
 #   5m        keep_firing_for: a restart of the exporter, or a task that runs for a moment, resolves nothing.
 #   [10m]     nomad:job_problem:info: how long a restart may take without losing the failure of a periodic job.
 #   [1d]      NomadJobsUnread: how long jobs that were monitored are missed.
@@ -16,13 +16,15 @@ groups:
   - name: nomad-jobs
     interval: 15s
     rules:
-      # The states that may need attention, as any exporter sees them. A restarted exporter calls a failed periodic job
-      # `scheduled` if Nomad has collected its runs, so the failure is kept here until there is another result.
+      # The states that may need attention, as any exporter sees them. While no exporter has jobs, the last states are kept.
+      # A restarted exporter calls a failed periodic job `scheduled` if Nomad has collected its runs, so that failure is kept
+      # until there is another result.
       - record: nomad:job_problem:info
         expr: |
           group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, state, condition) (
             nomad_job_state{state!~"running|deploying|deployment_paused|stopped|scaled_to_zero|succeeded|ended|scheduled|disabled|parameterized|unread"}
-            or last_over_time(nomad_job_state{state!~"running|deploying|deployment_paused|stopped|scaled_to_zero|succeeded|ended|scheduled|disabled|parameterized|unread"}[3m])
+            or nomad:job_problem:info
+              and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_jobs[3m])
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
             or last_over_time(nomad:job_problem:info{state="failed"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}

@@ -31,7 +31,7 @@ def test_every_duration_of_the_rules_is_divided() -> None:
     assert re.findall(r"\[\w+\]|for: \w+$", faster, re.MULTILINE) == re.findall(
         r"\[\d+ms\]|for: \d+ms$", faster, re.MULTILINE
     )
-    assert re.findall(r"offset \d+[smhd]\b", re.sub("#.*", "", faster)) == []
+    assert re.findall(r"(?:offset|interval:) \d+[smhd]\b", re.sub("#.*", "", faster)) == []
     assert faster.count("ms") > len(load_alerts())
 
 
@@ -42,7 +42,9 @@ def test_alerts_follow_the_pace_of_the_cluster(pace: float, expected: float) -> 
 
 def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and ``for``."""
-    assert {name for (name, _), minutes in HOLDS.items() if 60 * (minutes + 5) > MAX_SECONDS} == {"NomadVersionSkew"}
+    slower = {name for (name, _), minutes in HOLDS.items() if 60 * (minutes + 5) > MAX_SECONDS}
+
+    assert slower == {"NomadVersionSkew", "NomadDeploymentAwaitsPromotion"}
 
 
 def test_incidents_raise_existing_alerts() -> None:
