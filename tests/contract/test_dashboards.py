@@ -21,13 +21,14 @@ from tools.dashboards.board import render
 from tools.dashboards.fleet import BY_URGENCY
 from tools.dashboards.generate import files
 from tools.dashboards.queries import select
+from tools.dashboards.states import Color
 
 MAX_CONFIG_MAP = 256 * 1024
 """kubectl apply keeps a copy of an object in an annotation, which has this limit."""
 
 UNITS = {value for name, value in vars(units).items() if name[0].isupper()}
 
-METRIC = re.compile(r"\b(?:nomad_(?:agent|cluster|exporter|node)_\w+|process_\w+|scrape_\w+|up)\b")
+METRIC = re.compile(r"\b(?:nomad_(?:agent|cluster|exporter|job|node)_\w+|process_\w+|scrape_\w+|up)\b")
 
 each_board = pytest.mark.parametrize("board", [*map(load, FILES)], ids=[file.stem for file in FILES])
 
@@ -145,6 +146,14 @@ def test_panels_are_explained_and_have_a_unit(board: Json) -> None:
         assert defaults.get("unit") in UNITS or defaults["mappings"], panel["title"]
 
 
+@each_board
+def test_tile_without_data_is_grey(board: Json) -> None:
+    grey = {"type": "special", "options": {"match": "null", "result": {"color": Color.UNKNOWN}}}
+    tiles = [panel for panel in panels(board) if panel["type"] == "stat"]
+
+    assert [tile["title"] for tile in tiles if grey not in tile["fieldConfig"]["defaults"]["mappings"]] == []
+
+
 def test_queries_are_valid(tmp_path: Path) -> None:
     rules = [{"record": "query", "expr": re.sub(r"\$__\w+", "5m", query.expr)} for query in queries()]
     file = tmp_path / "rules.yml"
@@ -257,4 +266,4 @@ def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):
     series = {'nomad_cluster_state{nomad_cluster="prod"}': 1, **telemetry.scraped("workloads/follower", "s2")}
 
     assert has_results("Nomad / Jobs / Failing jobs / A", series, {}, tmp_path)
-    assert has_results("Nomad / Jobs / Clusters with unknown jobs / A", series, {"{}": 1}, tmp_path)
+    assert has_results("Nomad / Jobs / Clusters without telemetry / A", series, {"{}": 1}, tmp_path)

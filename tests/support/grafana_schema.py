@@ -40,9 +40,20 @@ class MappedText(Strict):
     index: int
 
 
-class ValueMapping(Strict):
-    type: Literal["value"]
+class TextMapping(Strict, tag="value"):
     options: dict[str, MappedText]
+
+
+class NullOptions(Strict):
+    match: Literal["null"]
+    result: Text
+
+
+class NullMapping(Strict, tag="special"):
+    options: NullOptions
+
+
+ValueMapping = TextMapping | NullMapping
 
 
 class Color(Strict):
@@ -73,8 +84,8 @@ class Defaults(Strict):
     custom: Custom | None = None
 
 
-class ByName(Strict):
-    id: Literal["byName"]
+class Matcher(Strict):
+    id: Literal["byName", "byRegexp"]
     options: str
 
 
@@ -84,6 +95,10 @@ class Link(Strict):
 
 
 class UnitProperty(Strict, tag_field="id", tag="unit"):
+    value: str
+
+
+class NoValueProperty(Strict, tag_field="id", tag="noValue"):
     value: str
 
 
@@ -108,9 +123,15 @@ class ColorProperty(Strict, tag_field="id", tag="color"):
 
 
 class Override(Strict):
-    matcher: ByName
+    matcher: Matcher
     properties: list[
-        UnitProperty | MappingsProperty | ThresholdsProperty | CellProperty | LinksProperty | ColorProperty
+        UnitProperty
+        | NoValueProperty
+        | MappingsProperty
+        | ThresholdsProperty
+        | CellProperty
+        | LinksProperty
+        | ColorProperty
     ]
 
 

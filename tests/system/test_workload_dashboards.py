@@ -54,7 +54,7 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
         ("Jobs / Failing jobs", {}, 1),
         ("Jobs / Failing jobs", {"nomad_job": "web|report"}, 0),
         ("Jobs / Restarting tasks", {}, 1),
-        ("Jobs / Clusters with unknown jobs", {}, 0),
+        ("Jobs / Clusters without telemetry", {}, 0),
         ("Node / Pending allocations", {}, 2),
         ("Node / Restarting tasks", {}, 1),
         ("Node / Nodes without telemetry", {}, 0),
@@ -66,6 +66,6 @@ def test_first_row_counts_what_does_not_run(prometheus, title, selected, number)
 
 
 def test_only_jobs_with_a_problem_need_attention(prometheus):
-    queued = expr(prometheus, "Nomad / Jobs / Jobs that need attention / B")
+    queued = expr(prometheus, "Nomad / Jobs / Jobs with queued, failed or restarting allocations / B")
 
     eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("crashes", 0), ("too-big", 1)])

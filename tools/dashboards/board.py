@@ -174,8 +174,11 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
         agents = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{board.role}.*"}}'
         yield _with_all(_variable("agent", board.role.capitalize(), select(agents, by_agent=False)))
     if board.has_jobs:
-        namespaces = select("nomad:job_allocations:count", by_agent=False)
-        jobs = select('nomad:job_allocations:count{nomad_namespace=~"$nomad_namespace"}', by_agent=False)
+        # Jobs are known from the exporter, from Nomad's own telemetry, or from both.
+        names = '__name__=~"nomad_job_info|nomad:job_allocations:count"'
+        of_regions = f'{names}, nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region"'
+        namespaces = f"{{{of_regions}}}"
+        jobs = f'{{{of_regions}, nomad_namespace=~"$nomad_namespace"}}'
         yield _with_all(_variable("nomad_namespace", "Namespace", namespaces), ".*")
         yield _with_all(_variable("nomad_job", "Nomad job", jobs), ".*")
     if board.has_runbooks:

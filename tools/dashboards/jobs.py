@@ -1,10 +1,14 @@
-"""The dashboard Jobs: whether something is not running that should, by Nomad's own telemetry."""
+"""The dashboard Jobs: whether something is not running that should.
+
+The rows of ``job_state`` come first. The rows here show Nomad's own telemetry.
+"""
 
 from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import Board, Row
+from tools.dashboards.job_state import STATE_ROWS
 from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
 from tools.dashboards.queries import CLUSTER, HIGHEST, JOB, single, with_job
 from tools.dashboards.shared import (
@@ -62,8 +66,8 @@ def of_problems(expr: str) -> str:
     return f"({expr})\nand {problems}\nor 0 * {problems}"
 
 
-NOW = Row(
-    "",
+TELEMETRY = Row(
+    "Nomad's own telemetry",
     [
         stat(
             "Jobs without a place",
@@ -89,18 +93,18 @@ NOW = Row(
         restarting_tasks(RECORDED),
         stat(
             "Running allocations",
-            "Nomad does not export how many should run.",
+            "Of all kinds of jobs, including canaries and dispatched runs.",
             f"sum({allocations('running')})",
             no_data=NO_SUMMARY,
         ),
         stat(
-            "Clusters with unknown jobs",
-            "They have no leader, or Prometheus does not scrape it: the other panels say nothing about them.",
+            "Clusters without telemetry",
+            "They have no leader, or Prometheus does not scrape it: the panels below say nothing about them.",
             f"sum(0 * group by ({CLUSTER}) ({LEADER}) or group by ({CLUSTER}) (nomad_cluster_state))",
             steps={BELOW: Color.GOOD, 1: Color.BAD},
         ),
         table(
-            "Jobs that need attention",
+            "Jobs with queued, failed or restarting allocations",
             "If a job is queued and lacks neither CPU nor memory, `nomad job status` names the cause.",
             JOB_LABELS,
             [
@@ -121,7 +125,7 @@ NOW = Row(
             ],
             sort="Failures",
             links=JOB_LINKS,
-            no_data="No job needs attention, or Prometheus does not have nomad-workloads.rules.yml",
+            no_data="No job has such allocations, or Prometheus does not have nomad-workloads.rules.yml",
         ),
     ],
 )
@@ -149,7 +153,7 @@ ALLOCATIONS = Row(
             no_data="No allocation has failed, or Prometheus does not have nomad-workloads.rules.yml",
         ),
         table(
-            "All jobs",
+            "Allocations of all jobs",
             "Complete, failed and lost count over the whole life of a job. A periodic or parameterized job is one row.",
             JOB_LABELS,
             [
@@ -189,8 +193,8 @@ SCHEDULER = Row(
 JOBS = Board(
     "jobs",
     "Jobs",
-    "Jobs and allocations, by Nomad's own telemetry: is something not running that should?",
-    rows=[NOW, ALLOCATIONS, TASKS, SCHEDULER],
+    "Jobs, deployments, periodic runs and allocations: is something not running that should?",
+    rows=[*STATE_ROWS, TELEMETRY, ALLOCATIONS, TASKS, SCHEDULER],
     annotations=[LEADER_CHANGES],
     has_jobs=True,
 )

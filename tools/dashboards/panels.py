@@ -19,10 +19,13 @@ from grafana_foundation_sdk.builders.timeseries import Panel as TimeSeries
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import common, units
 from grafana_foundation_sdk.models.dashboard import (
+    DashboardSpecialValueMapOptions,
     DataTransformerConfig,
     DynamicConfigValue,
     FieldColorModeId,
     Panel,
+    SpecialValueMap,
+    SpecialValueMatch,
     Threshold,
     ThresholdsMode,
     ValueMap,
@@ -63,6 +66,7 @@ def stat(
     states: States | None = None,
     is_name: bool = False,
     no_data: str = NOT_SCRAPED,
+    width: int = 4,
 ) -> Builder[Panel]:
     """Return a panel with the current value of each series, or with its name if that is what counts."""
     panel = (
@@ -70,13 +74,13 @@ def stat(
         .targets([query.instant() for query in _targets(queries)])
         .unit(unit)
         .thresholds(_thresholds(steps or {BELOW: Color.PLAIN}))
-        .mappings(_mappings(states))
+        .mappings([*_mappings(states), _color_without_value(Color.UNKNOWN)])
         .reduce_options(parts.ReduceDataOptions().calcs(["lastNotNull"]))
         .graph_mode(common.BigValueGraphMode.NONE)
         .color_mode(common.BigValueColorMode.BACKGROUND if steps or states else common.BigValueColorMode.VALUE)
         .text_mode(common.BigValueTextMode.NAME if is_name else common.BigValueTextMode.AUTO)
     )
-    return _framed(panel, title, description, no_data, 4, 4)
+    return _framed(panel, title, description, no_data, width, 4)
 
 
 def timeseries(
@@ -165,6 +169,8 @@ def table(
         .cell_options(common.TableAutoCellOptions())
         .filterable(filterable=True)
     )
+    # Otherwise each empty cell would show ``no_data``, and a job named 2024 would be shown and linked as "2.02 K".
+    panel.override_by_regexp(".*", [DynamicConfigValue("noValue", "–"), DynamicConfigValue("unit", units.String)])
     for column in filter(lambda column: column.title, columns):
         panel.override_by_name(column.title, _column_config(column))
     for name, addresses in (links or {}).items():
@@ -235,11 +241,10 @@ def _organize(labels: Mapping[str, str], columns: Sequence[Column]) -> dict[str,
 
 def _column_config(column: Column) -> list[DynamicConfigValue]:
     config: list[tuple[str, object]] = [("unit", column.unit)]
-    if column.states:
-        config.append(("mappings", _mappings(column.states)))
     if column.steps:
         config.append(("thresholds", _thresholds(column.steps).build()))
-    if len(config) > 1:
+    if column.states or column.steps:
+        config.append(("mappings", [*_mappings(column.states), _color_without_value(Color.NONE)]))
         config.append(("custom.cellOptions", _COLORED))
     return [DynamicConfigValue(name, value) for name, value in config]
 
@@ -257,6 +262,11 @@ def _mappings(states: States | None) -> list[ValueMapping]:
     numbered = enumerate((states or {}).values())
     texts = {str(number): ValueMappingResult(state.text, state.color, index=number) for number, state in numbered}
     return [ValueMap(texts)] if texts else []
+
+
+def _color_without_value(color: Color) -> ValueMapping:
+    """Return the color of a missing value. Without it, Grafana takes the lowest threshold, which is often green."""
+    return SpecialValueMap(DashboardSpecialValueMapOptions(SpecialValueMatch.NULL, ValueMappingResult(color=color)))
 
 
 def _legend() -> parts.VizLegendOptions:

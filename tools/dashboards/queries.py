@@ -36,12 +36,13 @@ OF_EXPORTERS = "and on (job, instance) last_over_time(nomad_exporter_build_info[
 TARGET = ('job=~"$job"', 'instance=~"$instance"')
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 _CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
+_SELECTED_JOB = (*_CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
 _SELECTED_AGENT = (*CLUSTER_NAME, 'agent=~"$agent"')
 _SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
 """Excludes what another scrape configuration collects from the same agents."""
 
 _SELECTOR = re.compile(
-    r"\b(nomad_(?:agent|cluster|exporter|node|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b(?:\{([^}]*)\})?"
+    r"\b(nomad_(?:agent|cluster|exporter|job|node|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b(?:\{([^}]*)\})?"
 )
 
 _OF_TARGETS = frozenset(
@@ -53,7 +54,7 @@ _OF_TARGETS = frozenset(
 """The metrics about an exporter itself: its own, and those that Prometheus adds."""
 
 _NAMES = frozenset({family.name for family in FAMILIES})
-"""The metrics about agents, nodes and clusters."""
+"""The metrics about agents, nodes, jobs and clusters."""
 
 
 def select(expr: str, *, by_agent: bool) -> str:
@@ -77,6 +78,8 @@ def _matchers(name: str, by_agent: bool) -> tuple[str, ...]:
         return (*_SCRAPED_CLUSTER, 'agent=~"$agent"') if by_agent else _SCRAPED_CLUSTER
     if name not in _NAMES:
         raise KeyError(name)
+    if name.startswith("nomad_job_"):
+        return _SELECTED_JOB
     if name.startswith(("nomad_cluster_", "nomad_node_")):
         return _CLUSTER_AND_REGION
     return _SELECTED_AGENT if by_agent else CLUSTER_NAME

@@ -26,6 +26,7 @@ class Color(StrEnum):
     CONFLICT = "purple"
     UNKNOWN = "#808080"
     PLAIN = "text"
+    NONE = "transparent"
 
 
 @dataclass(frozen=True, slots=True)

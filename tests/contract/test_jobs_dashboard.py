@@ -1,0 +1,126 @@
+"""The panels about the state of jobs: what they show for a pair of exporters, and when jobs are not monitored."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.verdicts.jobs.states import Condition
+from tests.support.dashboards import queries
+from tests.support.real_tools import require_tool
+from tools.dashboards.job_state import CONDITIONS, NOT_MONITORED, RANKS
+
+Series = Mapping[str, int]
+"""Values by the name and the labels of their series."""
+
+Expect = Callable[[Series, Mapping[str, Series]], None]
+
+QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.expr for query in queries()}
+
+TILES = [f"{CONDITIONS[condition].text} / A" for condition in Condition]
+UNMONITORED = "Regions whose jobs are not monitored / A"
+
+REGION = 'nomad_cluster="prod", nomad_region="global"'
+WEB = f'{REGION}, nomad_namespace="shop", nomad_job="web"'
+CLUSTER_STATE = {f'nomad_cluster_state{{{REGION}, instance="a"}}': 1}
+
+
+@pytest.fixture
+def expect(tmp_path: Path) -> Expect:
+    """Assert that the queries have these results, by their titles, if Prometheus has these series."""
+
+    def check(series: Series, results: Mapping[str, Series]) -> None:
+        cases = [
+            {
+                "expr": re.sub(r"\$[a-z]\w*", ".*", QUERIES[title]),
+                "exp_samples": [{"labels": labels, "value": value} for labels, value in samples.items()],
+            }
+            for title, samples in results.items()
+        ]
+        inputs = [{"series": name, "values": str(value)} for name, value in series.items()]
+        file = tmp_path / "test.yml"
+        file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": cases}]}))
+        ended = subprocess.run([require_tool("promtool"), "test", "rules", file], capture_output=True, text=True)
+        assert ended.returncode == 0, ended.stdout + ended.stderr
+
+    return check
+
+
+def view(instance: str, state: str, condition: str, running: int) -> dict[str, int]:
+    """Return what one exporter says about a service that should run three allocations."""
+    job = f'{WEB}, instance="{instance}"'
+    return {
+        f'nomad_cluster_state{{{REGION}, instance="{instance}"}}': 1,
+        f'nomad_cluster_jobs{{{REGION}, instance="{instance}", condition="{condition}"}}': 1,
+        f'nomad_job_state{{{job}, state="{state}", condition="{condition}"}}': 1,
+        f'nomad_job_allocations_running{{{job}, task_group="app"}}': running,
+        f'nomad_job_allocations_wanted{{{job}, task_group="app"}}': 3,
+    }
+
+
+def tiles(only: str) -> dict[str, Series]:
+    """Return the results of the tiles if the tile with the title ``only`` counts one job."""
+    return {title: {"{}": int(title == f"{only} / A")} for title in TILES}
+
+
+def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
+    expect(
+        view("a", "partly_running", "degraded", 2) | view("b", "given_up", "down", 0),
+        {
+            **tiles("Down"),
+            UNMONITORED: {"{}": 0},
+            "Jobs that need attention / A": {f'{{{WEB}, state="given_up"}}': RANKS[Condition.DOWN]},
+            "Jobs that need attention / B": {f"{{{WEB}}}": 0},
+            "Jobs that need attention / C": {f"{{{WEB}}}": 3},
+            "Allocations of services / B": {"{}": 3},
+            "Jobs with a problem / A": {"{}": 1},
+            "Jobs with a problem / C": {"{}": 0},
+        },
+    )
+
+
+def test_exporter_that_has_not_read_a_job_adds_nothing(expect: Expect) -> None:
+    expect(
+        view("a", "running", "ok", 3) | view("b", "unread", "unknown", 3),
+        {**tiles("OK"), **{f"Jobs that need attention / {letter}": {} for letter in "ABC"}},
+    )
+
+
+def test_unread_jobs_do_not_prove_that_no_job_is_down(expect: Expect) -> None:
+    expect(view("a", "unread", "unknown", 0), {"Down / A": {}, "Unknown / A": {"{}": 1}})
+
+
+def test_region_without_a_list_of_jobs_is_shown_as_not_monitored(expect: Expect) -> None:
+    row = {f"{{{REGION}}}": RANKS[NOT_MONITORED]}
+
+    expect(
+        {**CLUSTER_STATE, f"nomad_cluster_jobs_monitored{{{REGION}}}": 0},
+        {
+            **{title: {} for title in (*TILES, "Jobs with a problem / A", "Allocations of services / A")},
+            UNMONITORED: {"{}": 1},
+            "Jobs that need attention / A": row,
+            "Periodic jobs / A": row,
+            "Deployments / A": {f'{{{REGION}, status="not monitored"}}': 1},
+        },
+    )
+
+
+def test_monitored_region_without_jobs_has_none_that_is_down(expect: Expect) -> None:
+    expect(
+        {**CLUSTER_STATE, f'nomad_cluster_jobs{{{REGION}, condition="ok"}}': 0},
+        {"Down / A": {"{}": 0}, UNMONITORED: {"{}": 0}},
+    )
+
+
+def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Expect) -> None:
+    shop = f'{REGION}, nomad_namespace="shop"'
+
+    expect(
+        {**view("a", "running", "ok", 3), f'nomad_cluster_jobs_capability{{{shop}, capability="read-job"}}': 0},
+        {"Deployments / A": {f'{{{shop}, status="needs read-job"}}': 0}},
+    )
