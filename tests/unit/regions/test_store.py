@@ -73,3 +73,29 @@ def test_new_names_apply_to_the_stored_answer_and_to_later_answers():
     assert stored.listing.answered == NOW
     assert [node.name for node in stored.rendered.item_chunks] == ["renamed"]
     assert [node.name for node in later.rendered.item_chunks] == ["renamed"]
+
+
+def test_subject_is_read_and_kept_only_for_its_clusters():
+    store = store_with(EAST)
+    (subject,) = store.subjects
+    store.configure([replace(subject, clusters=frozenset({"lab"}))])
+
+    assert not store.is_read(EAST, NODES)
+    assert store.get(EAST, NODES) is None
+    assert store.record(EAST, Reading(NODES, ONE_NODE, NOW, 0.0), ANY_SERVER) is None
+
+
+def test_each_answer_is_judged_with_the_previous_judgement_and_the_time_of_its_request():
+    calls = []
+
+    def judge(answer, previous, now):
+        calls.append((answer, previous, now))
+        return judgement
+
+    judgement = Nodes(())
+    store = region_store(judge=judge)
+    store.record(EAST, Reading(NODES, ONE_NODE, NOW, 2.0), ANY_SERVER)
+    store.record(EAST, Reading(NODES, ONE_NODE, NOW + 30, 2.0), ANY_SERVER)
+
+    assert calls == [(ONE_NODE, None, NOW.wall), (ONE_NODE, judgement, NOW.wall + 30)]
+    assert store.get(EAST, NODES).judgement is judgement
