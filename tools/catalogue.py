@@ -17,7 +17,7 @@ from tests.support.settings import settings
 
 _SUBJECTS = subjects(build_config(settings(), agents=()))
 _JOB_METRICS = job_metrics(())
-_SUBJECT_METRICS = dict.fromkeys((*(subject.metrics for subject in _SUBJECTS), _JOB_METRICS))
+_SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
 """The sources about an agent, followed by the sources about a region."""

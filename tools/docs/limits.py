@@ -12,11 +12,15 @@ from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.metrics import page, render
+from nomad_exporter.metrics.families.jobs import JOBS_PER_HOUR
 from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import Source, agent_self, autopilot, format_size, health, members
+from nomad_exporter.regions.jobs.endpoints import job_list
+from nomad_exporter.regions.jobs.endpoints.fields import NAME_LIMIT
+from nomad_exporter.regions.jobs.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.regions.nodes import source as nodes
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
@@ -73,6 +77,11 @@ LIMITS = (
     Limit("regions of these members", str(members.REGIONS_LIMIT), f"`nomad_agent_members` has no others; {_OMITTED}"),
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
     Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
+    Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
+    Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
+    Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
+    Limit("characters of a job's ID", f"{NAME_LIMIT:,}", "the job is left out: `nomad_cluster_jobs_incomplete`"),
+    Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
     Limit(
         "lost nodes of a region that discovery polls",
         f"{client_search.MAX_LOST_NODES:,}",

@@ -20,7 +20,7 @@ from nomad_exporter.regions.jobs.details import Details, read_details
 from nomad_exporter.regions.jobs.endpoints.job_list import PATH, JobList, read_job_list
 from nomad_exporter.regions.jobs.model import Capability, Jobs, Obstacle
 from nomad_exporter.regions.jobs.options import JobOptions
-from nomad_exporter.regions.jobs.session import Session, is_denied
+from nomad_exporter.regions.jobs.session import BODY_LIMIT, Session, is_denied
 from nomad_exporter.regions.jobs.topics import JobFacts, read_job_facts
 
 __all__ = ["JOBS", "OBSTACLES", "JobOptions", "jobs_poll", "read_jobs"]
@@ -140,6 +140,8 @@ JOBS: Source[Jobs] = Source(
     name="jobs",
     path=PATH,
     decode=_decode_nothing,
+    body_limit=BODY_LIMIT,
+    accepts_gzip=True,
     permission=Capability.LIST_JOBS,
     role=Role.SERVER,
     needs_leader=True,
