@@ -43,6 +43,8 @@ TESTS = (
     # requests, httptools, cryptography, trustme and msgspec
     "tests/unit/nomad",
     "tests/contract/test_recordings.py",
+    # croniter
+    "tests/unit/verdicts/jobs/test_cron.py",
     # jinja2 and prometheus_client
     "tests/unit/web",
     "tests/unit/metrics/test_self_metrics.py",

@@ -54,19 +54,18 @@ _OF_THE_REGION = (
     _of_region("nomad_cluster_jobs", "Jobs that the exporter sees, by condition.", _count_jobs, ("condition",)),
     _of_region(
         "nomad_cluster_jobs_monitored",
-        "Whether jobs are read: 0 if the token lacks list-jobs or Nomad is too old; absent if jobs are switched off, "
-        "unread or outdated.",
+        "Whether jobs can be read; 0 if the token lacks list-jobs or Nomad is too old.",
         lambda judged: one(int(judged.jobs.obstacle is None)),
     ),
     _of_region(
         "nomad_cluster_jobs_capability",
-        "For each namespace in which jobs are seen: 0 if Nomad has denied the ACL capability, otherwise 1.",
+        "ACL capabilities in each namespace with jobs: 0 if Nomad has denied it, otherwise 1.",
         _capabilities,
         ("nomad_namespace", "capability"),
     ),
     _of_region(
         "nomad_cluster_jobs_incomplete",
-        "1 if the jobs were listed, but a further request has failed, so that facts are missing; otherwise absent.",
+        "Present if the jobs were listed, but a further request has failed; always 1.",
         _incomplete,
         ("reason",),
     ),
@@ -144,21 +143,21 @@ def _last_results(runs: Runs) -> Samples:
 _OF_EACH_JOB = (
     _of_job(
         "info",
-        "Metadata of the job: type is Nomad's scheduler; kind is service, system, batch, periodic or parameterized.",
+        "Metadata of the job; type is Nomad's scheduler, and kind decides how the job is judged.",
         "Type, NodePool",
         lambda judged: info(judged.job.type, judged.job.kind, judged.job.node_pool),
         ("type", "kind", "node_pool"),
     ),
     _of_job(
         "state",
-        "1 for the current state of the job, and absent for the others; condition says how much is affected.",
+        "Current state of the job, and in condition how much is affected; always 1.",
         "verdict",
         lambda judged: info(judged.verdict.state, judged.verdict.condition),
         ("state", "condition"),
     ),
     _of_job(
         "critical",
-        "1 if --verdict.critical-jobs selects the job, otherwise absent.",
+        "Present if --verdict.critical-jobs selects the job; always 1.",
         "configuration",
         lambda judged: one(1) if judged.is_critical else (),
     ),
@@ -180,20 +179,20 @@ _OF_EACH_JOB = (
     ),
     _of_job(
         "placement_failure",
-        "1 for the reason why allocations are queued; needs read-job.",
+        "Reason why allocations are queued; always 1; needs read-job.",
         "evaluations",
         _placement_failures,
         ("task_group", "reason"),
     ),
     _of_job(
         "missing_nodes",
-        "Nodes on which the allocation of a system job has failed and was not replaced; needs read-job.",
+        "Nodes on which a system job has failed and was not replaced; needs read-job.",
         "allocations",
         _missing_nodes,
     ),
     _of_deployment(
         "status",
-        "1 for the status of a deployment that is active, has failed or was rolled back; needs read-job.",
+        "Status of an active, failed or rolled back deployment; always 1; needs read-job.",
         lambda deployment: info(deployment.status, str(deployment.version)),
         "status",
         "version",
@@ -221,7 +220,7 @@ _OF_EACH_JOB = (
     _of_job("periodic_enabled", "Whether the schedule is switched on; needs read-job.", "Periodic", _enabled),
     _of_job(
         "periodic_due_timestamp_seconds",
-        "When the next launch is due, in the past if it was missed; needs read-job and a schedule that can be read.",
+        "When the next launch is due; in the past if it was missed; needs read-job.",
         "Periodic",
         lambda judged: one(judged.verdict.due),
     ),
@@ -233,7 +232,7 @@ def _meta_family(meta_keys: Sequence[str]) -> _JobFamily:
         meta = dict(judged.job.meta)
         return info(*(meta.get(key, "") for key in meta_keys))
 
-    text = "1 with a label meta_KEY for each key of --poll.jobs-meta; absent if the job's meta has none of these keys."
+    text = "Values of the keys in --poll.jobs-meta, each as a label meta_KEY; always 1."
     return _of_job("meta", text, "Meta", samples, tuple(map(meta_label, meta_keys)))
 
 

@@ -21,6 +21,8 @@ _MAX_SKIPPED = 3
 _CACHED_LAUNCHES = 4096
 _SECOND = timedelta(seconds=1)
 _MINUTE = timedelta(minutes=1)
+_HOUR = timedelta(hours=1)
+_DAY = timedelta(days=1)
 
 
 @lru_cache(_CACHED_LAUNCHES)
@@ -43,7 +45,7 @@ def next_launch(crons: tuple[str, ...], time_zone: str, after: float) -> float |
 
 
 def _load_zone(name: str) -> tzinfo:
-    # UTC needs no database of time zones. The name "Local", the zone of Nomad's leader, is in no such database.
+    # UTC needs no database of time zones. The name "Local", for the zone of Nomad's leader, is in no database.
     if name in ("", "UTC"):
         return UTC
     return ZoneInfo(name)
@@ -54,7 +56,7 @@ def _next_match(expression: str, zone: tzinfo, after: float) -> float:
 
     croniter sees only times without a zone, because it would make up for a time that summer time skips. Nomad does not.
     """
-    # The import takes longer than the rest of a check, and most commands judge no schedule.
+    # The import takes some 50 ms, and most commands judge no schedule.
     from croniter import croniter
 
     start = datetime.fromtimestamp(math.floor(after), zone).replace(tzinfo=None, fold=0)
@@ -62,11 +64,23 @@ def _next_match(expression: str, zone: tzinfo, after: float) -> float:
         matches = croniter(expression, start, second_at_beginning=True, max_years_between_matches=MAX_YEARS)
         match: datetime = matches.get_next(datetime)
         if _exists(match, zone):
-            # When summer time ends, an hour occurs twice.
-            first = match.replace(tzinfo=zone, fold=0).timestamp()
-            return first if first > after else match.replace(tzinfo=zone, fold=1).timestamp()
+            return _timestamp(match.replace(tzinfo=zone), after)
         start = _end_of_gap(match, zone) - _SECOND
     raise ValueError("expression must match a time that exists")
+
+
+def _timestamp(match: datetime, after: float) -> float:
+    """Return the first Unix timestamp after ``after`` at which the clocks show ``match``.
+
+    When summer time ends, an hour occurs twice. Nomad may then launch again before this time, which does no harm.
+    """
+    offset = match.utcoffset() or timedelta()
+    offset_before = (match - _DAY).utcoffset() or timedelta()
+    if (offset - offset_before) % _HOUR:
+        raise ValueError("clocks must change by whole hours, or else Nomad leaves out launches")
+    if match.timestamp() > after:
+        return match.timestamp()
+    return match.replace(fold=1).timestamp()
 
 
 def _exists(local: datetime, zone: tzinfo) -> bool:

@@ -29,7 +29,6 @@ def build_verdict(
     cause: str = "",
     *,
     condition: Condition | None = None,
-    due: float | None = None,
     valid_until: float = math.inf,
 ) -> JobVerdict:
     """Return a verdict with the remedy of its state, whose command is about the job or the run ``key``.
@@ -42,7 +41,6 @@ def build_verdict(
         finding=finding,
         cause=cause,
         remedy=_remedy(state, key),
-        due=due,
         valid_until=valid_until,
     )
 

@@ -21,9 +21,7 @@ def judge_job(job: Job, now: float) -> JobVerdict:
         return build_verdict(job.key, JobState.STOPPED, "stopped")
     verdict = _judge_by_kind(job, now)
     if verdict.ok and not job.is_read:
-        return build_verdict(
-            job.key, JobState.UNREAD, "not read completely", due=verdict.due, valid_until=verdict.valid_until
-        )
+        return build_verdict(job.key, JobState.UNREAD, "not read completely", valid_until=verdict.valid_until)
     return verdict
 
 

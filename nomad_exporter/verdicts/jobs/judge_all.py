@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import fields, replace
 from fnmatch import fnmatchcase
 
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
@@ -17,17 +17,20 @@ from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | None, now: float) -> JudgedJobs:
     """Return the verdicts about ``jobs``, and reuse those of ``previous`` that still hold.
 
-    Return ``previous`` itself if it is about the same ``jobs`` and no verdict has expired. ``critical`` are shell
+    Return ``previous`` itself if the read has changed nothing and no verdict has expired. ``critical`` are shell
     patterns over ``namespace/ID``.
     """
-    if previous is None or previous.jobs.obstacle:
+    # The verdicts can outlast many reads, and must not keep the answers of an old read alive.
+    jobs = replace(jobs, memory=None)
+    if previous is None or (previous.jobs.obstacle and not jobs.obstacle):
         by_key = {key: _judge_new(critical, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
         return _summarize(critical, jobs, by_key, now)
 
     # A reload can change the patterns. After a step of the clock back, a deadline that had passed may lie ahead again.
     can_reuse = critical == previous.critical and now >= previous.judged_at
-    if can_reuse and jobs.by_key is previous.jobs.by_key and now < previous.valid_until:
-        return previous if jobs is previous.jobs else replace(previous, jobs=jobs)
+    has_same_jobs = jobs.by_key is previous.jobs.by_key or not (jobs.by_key or previous.by_key)
+    if can_reuse and has_same_jobs and now < previous.valid_until:
+        return previous if _has_same_circumstances(jobs, previous.jobs) else replace(previous, jobs=jobs)
 
     by_key = {}
     for key, job in jobs.by_key.items():
@@ -39,6 +42,12 @@ def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | Non
         else:
             by_key[key] = _follow(old, _judge_new(critical, job, now, is_first_read=False))
     return _summarize(critical, jobs, by_key, now)
+
+
+def _has_same_circumstances(new: Jobs, old: Jobs) -> bool:
+    """Return whether two reads agree in everything but the jobs themselves."""
+    names = (field.name for field in fields(Jobs) if field.name != "by_key")
+    return all(getattr(new, name) == getattr(old, name) for name in names)
 
 
 def _judge_new(critical: tuple[str, ...], job: Job, now: float, *, is_first_read: bool) -> JudgedJob:

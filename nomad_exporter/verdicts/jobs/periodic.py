@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
+from typing import NamedTuple
 
-from nomad_exporter.regions.jobs.model import Job, JobKey, Runs, Schedule
+from nomad_exporter.regions.jobs.model import Job, JobKey, Runs
 from nomad_exporter.verdicts.jobs.batch import find_hindrance
 from nomad_exporter.verdicts.jobs.cron import next_launch
 from nomad_exporter.verdicts.jobs.diagnosis import build_verdict
@@ -16,73 +18,87 @@ LAUNCH_GRACE = 120.0
 """The seconds by which a launch may be late. They cover an election, a stale read and clocks that differ."""
 
 
+class _Result(NamedTuple):
+    state: JobState
+    text: str
+
+
 def judge_periodic(job: Job, now: float) -> JobVerdict:
     """Judge a periodic job that is not stopped.
 
-    What keeps the job from running now comes before the result of its last run, which the cause then mentions.
+    What keeps the job from running now comes before the result of its last run, and the cause mentions a failure.
     """
     runs = job.runs
     if runs is None:
         return build_verdict(job.key, JobState.UNREAD, "runs not read")
-    result_state, result = _last_result(runs)
     if job.schedule and not job.schedule.is_enabled:
-        return build_verdict(job.key, JobState.DISABLED, "disabled", result)
+        return build_verdict(job.key, JobState.DISABLED, "disabled", _last_result(runs).text)
 
-    blocking_run = _blocking_run(job.schedule, runs)
-    due = _due_time(job.schedule, runs.idle_since if blocking_run is None else blocking_run)
+    due = _due_time(job, runs)
     missed_at = math.inf if due is None else due + LAUNCH_GRACE
-    valid_until = missed_at if now < missed_at else math.inf
-
     hindrance = find_hindrance(job) if runs.active else None
     if hindrance:
-        finding = f"{format_count(runs.active, 'run')} waiting"
-        cause = join_causes(hindrance.cause, result)
-        return build_verdict(job.key, hindrance.state, finding, cause, due=due, valid_until=valid_until)
-    if due is None or now < missed_at:
-        cause = join_causes(_mention_last_success(runs), _mention_active(runs), _mention_schedule(job.schedule, due))
-        return build_verdict(job.key, result_state, result, cause, due=due, valid_until=valid_until)
+        cause = join_causes(hindrance.cause, _mention_failure(runs))
+        verdict = build_verdict(job.key, hindrance.state, f"{format_count(runs.active, 'run')} waiting", cause)
+    elif due is not None and now >= missed_at:
+        verdict = _judge_missed_launch(job, runs, due)
+    else:
+        result = _last_result(runs)
+        cause = join_causes(_mention_last_success(runs), _mention_active(runs), _mention_schedule(job, due))
+        verdict = build_verdict(job.key, result.state, result.text, cause)
+    return replace(verdict, due=due, valid_until=missed_at if now < missed_at else math.inf)
+
+
+def _judge_missed_launch(job: Job, runs: Runs, due: float) -> JobVerdict:
+    missed = f"a launch was due at {format_time(due)}"
+    blocking_run = _blocking_run(job, runs)
     if blocking_run is None:
-        cause = join_causes(f"a launch was due at {format_time(due)}", result)
-        return build_verdict(job.key, JobState.OVERDUE, "overdue", cause, due=due)
+        return build_verdict(job.key, JobState.OVERDUE, "overdue", join_causes(missed, _mention_failure(runs)))
+    cause = f"the run of {format_time(blocking_run)} has not ended, and {missed}"
     run = JobKey(job.key.namespace, f"{job.key.id}/periodic-{blocking_run:.0f}")
-    cause = f"the run of {format_time(blocking_run)} has not ended, and a launch was due at {format_time(due)}"
-    if result_state is JobState.FAILED:
-        cause = join_causes(cause, result)
-    return build_verdict(run, JobState.RUN_HANGS, "blocked by a run", cause, due=due)
+    return build_verdict(run, JobState.RUN_HANGS, "blocked by a run", join_causes(cause, _mention_failure(runs)))
 
 
-def _blocking_run(schedule: Schedule | None, runs: Runs) -> float | None:
+def _blocking_run(job: Job, runs: Runs) -> float | None:
     """Return the launch time of the run that must end before Nomad launches another, or None if there is none."""
-    if schedule and schedule.prohibits_overlap and runs.active:
+    if job.schedule and job.schedule.prohibits_overlap and runs.active:
         return runs.oldest_active
     return None
 
 
-def _due_time(schedule: Schedule | None, after: float) -> float | None:
-    if schedule is None:
+def _due_time(job: Job, runs: Runs) -> float | None:
+    """Return the first launch that has not happened, or None if that is not known."""
+    # Until the end of the last run is read, a launch that this run has blocked would look overdue.
+    if job.schedule is None or not job.is_read:
         return None
-    return next_launch(schedule.crons, schedule.time_zone, after)
+    blocking_run = _blocking_run(job, runs)
+    after = runs.idle_since if blocking_run is None else blocking_run
+    return next_launch(job.schedule.crons, job.schedule.time_zone, after)
 
 
 def _is_later(launch: float, other: float | None) -> bool:
     return other is None or launch > other
 
 
-def _last_result(runs: Runs) -> tuple[JobState, str]:
-    """Return the state that the ended runs lead to, and its finding. Only a success ends a failure."""
+def _last_result(runs: Runs) -> _Result:
+    """Return the state that the ended runs lead to, and a fragment about them. Only a success ends a failure."""
     if runs.last_failure is not None and _is_later(runs.last_failure, runs.last_success):
-        return JobState.FAILED, f"the run of {format_time(runs.last_failure)} failed"
+        return _Result(JobState.FAILED, f"the run of {format_time(runs.last_failure)} failed")
     if runs.last_unclear is not None and _is_later(runs.last_unclear, runs.last_success):
-        return JobState.ENDED, f"the run of {format_time(runs.last_unclear)} ended with an unclear result"
+        return _Result(JobState.ENDED, f"the run of {format_time(runs.last_unclear)} ended with an unclear result")
     if runs.last_success is not None:
-        return JobState.SUCCEEDED, f"the run of {format_time(runs.last_success)} succeeded"
-    return JobState.SCHEDULED, "no result of a run is known"
+        return _Result(JobState.SUCCEEDED, f"the run of {format_time(runs.last_success)} succeeded")
+    return _Result(JobState.SCHEDULED, "no result of a run is known")
+
+
+def _mention_failure(runs: Runs) -> str:
+    result = _last_result(runs)
+    return result.text if result.state is JobState.FAILED else ""
 
 
 def _mention_last_success(runs: Runs) -> str:
     """Say when the job last succeeded, unless the last result says so already or there is no result."""
-    state, _ = _last_result(runs)
-    if state in (JobState.SUCCEEDED, JobState.SCHEDULED):
+    if _last_result(runs).state in (JobState.SUCCEEDED, JobState.SCHEDULED):
         return ""
     if runs.last_success is None:
         return "no successful run is known"
@@ -93,8 +109,10 @@ def _mention_active(runs: Runs) -> str:
     return f"{format_count(runs.active, 'run')} active" if runs.active else ""
 
 
-def _mention_schedule(schedule: Schedule | None, due: float | None) -> str:
-    if schedule is None:
+def _mention_schedule(job: Job, due: float | None) -> str:
+    if not job.is_read:
+        return ""
+    if job.schedule is None:
         return "the schedule is not monitored"
     if due is None:
         return "the schedule gives no due time, so missed launches are not detected"

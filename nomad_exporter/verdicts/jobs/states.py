@@ -82,8 +82,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.DEPLOYING: StateRow(
         _OK,
-        "A deployment is in progress, or waits for another region. While it is in progress, allocations may be "
-        "missing as long as every task group runs.",
+        "The job runs, and a deployment is in progress or waits for another region. While it is in progress, "
+        "allocations may be missing as long as every task group runs.",
     ),
     JobState.AWAITING_PROMOTION: StateRow(
         _OK,
@@ -106,8 +106,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.SUCCEEDED: StateRow(_OK, "A batch job, or the last run of a periodic job that has ended, has succeeded."),
     JobState.ENDED: StateRow(
         _OK,
-        "A batch job or the last run has ended, and the result is unclear. The run was stopped, or it has both failed "
-        "and completed allocations, which were not read.",
+        "A batch job or the last run has ended, and the result is unclear. It was stopped, it had no allocation, or it "
+        "has both failed and completed allocations, which were not read.",
     ),
     JobState.SCHEDULED: StateRow(
         _OK, "No result of a periodic job is known. No run has ended yet, or Nomad has collected the runs as garbage."

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
-from nomad_exporter.verdicts.jobs.deployments import describe_deployment
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.jobs.tally import Tally
 from nomad_exporter.verdicts.jobs.texts import join_causes
@@ -59,13 +58,6 @@ class JudgedJob:
     def message(self) -> str:
         """The verdict as a sentence, such as "shop/payments: 0 of 2 running; Nomad has given up"."""
         return f"{printable(str(self.job.key))}: {self.verdict.summary}."
-
-    @property
-    def deployment_note(self) -> str:
-        """A fragment about the job's deployment, or an empty text if none is known or the job is stopped."""
-        if self.job.deployment is None or self.job.is_stopped:
-            return ""
-        return describe_deployment(self.job.deployment, is_stuck=self.verdict.state is JobState.DEPLOYMENT_STUCK)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -39,7 +39,9 @@ ORIGIN = re.compile(
 
 def test_names_do_not_clash_with_the_telemetry_of_nomad() -> None:
     foreign = [
-        name for name in TYPES if not re.match("nomad_(agent|cluster|discovery|exporter|node)_|(process|python)_", name)
+        name
+        for name in TYPES
+        if not re.match("nomad_(agent|cluster|discovery|exporter|job|node)_|(process|python)_", name)
     ]
 
     assert foreign == []
