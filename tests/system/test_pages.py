@@ -8,9 +8,15 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser
 
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.regions.jobs.model import Capability
+from nomad_exporter.verdicts.jobs.region import GapReason
+from nomad_exporter.web.status.page import status
 from tests.support.browser import ColorScheme, browser, opened
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import running
+from tests.support.pages import NOW, get
+from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
 from tests.support.waiting import eventually
 
 WIDE, NARROW = 1400, 390
@@ -119,3 +125,20 @@ def test_name_with_markup_stays_text(chromium: Browser, tmp_path: Path) -> None:
     with running("--config.file", str(file)) as exporter, opened(chromium, f"{exporter.url}/") as page:
         assert page.page.get_by_role("link", name=MARKUP).count() == 1
         assert (page.requests, page.console) == ([f"{exporter.url}/"], [])
+
+
+@pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
+def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
+    chromium: Browser, tmp_path: Path, width: int, scheme: ColorScheme
+) -> None:
+    jobs = [given_up(f"shop/{MARKUP}"), service("shop/" + "x" * 300, running=1), deploying(), unread("shop/שלום")]
+    east = read(*jobs, namespaces={"shop": frozenset(Capability)})
+    site = site_with(east, gap(GapReason.OUTDATED, RegionKey("default", "west")))
+    file = tmp_path / "status.html"
+    file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
+
+    with opened(chromium, file.as_uri(), width, scheme) as page:
+        assert MARKUP in page.page.get_by_role("heading", level=1).inner_text()
+        assert page.accessibility_problems() == []
+        assert (page.requests, page.console) == ([file.as_uri()], [])
+        assert page.width <= width

@@ -23,7 +23,7 @@ MAX_NAMESPACES = 20
 
 _PERIODIC = "periodic"
 
-_COUNTED_AS: Mapping[JobState, str] = {
+COUNTED_AS: Mapping[JobState, str] = {
     JobState.RUNNING: "running",
     JobState.DEPLOYING: "being deployed",
     JobState.AWAITING_PROMOTION: "being deployed",
@@ -131,7 +131,7 @@ def _summary(judged: JudgedJobs) -> str:
     numbers = {
         "needs attention" if problems == 1 else "need attention": problems,
         "unread": judged.counts[Condition.UNKNOWN],
-        **{word: words[word] for word in _COUNTED_AS.values()},
+        **{word: words[word] for word in COUNTED_AS.values()},
     }
     parts = ", ".join(f"{number} {word}" for word, number in numbers.items() if number)
     return f"{format_count(len(judged.by_key), 'job')} in {_name_namespaces(sorted(judged.jobs.namespaces))}: {parts}"
@@ -141,7 +141,7 @@ def _counted_as(judged: JudgedJob) -> str:
     state = judged.verdict.state
     if judged.job.kind is JobKind.PERIODIC and state not in _INACTIVE:
         return _PERIODIC
-    return _COUNTED_AS[state]
+    return COUNTED_AS[state]
 
 
 def _name_namespaces(names: Sequence[str]) -> str:

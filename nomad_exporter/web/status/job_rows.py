@@ -45,6 +45,17 @@ class JobRow:
         return CONDITION_TONES[self.condition]
 
     @property
+    def command(self) -> str:
+        """The command with which the remedy ends. Empty if there is none."""
+        _, program, arguments = self.remedy.partition(": nomad ")
+        return f"nomad {arguments}" if program else ""
+
+    @property
+    def advice(self) -> str:
+        """The remedy without its command."""
+        return self.remedy.removesuffix(self.command)
+
+    @property
     def full_name(self) -> str:
         """The name, followed by the region if the page has several regions."""
         return f"{self.name} in {self.region}" if self.region else self.name

@@ -11,6 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
 from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
+from nomad_exporter.verdicts.jobs.tally import severity_rank
 from nomad_exporter.verdicts.jobs.texts import format_count
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.verdicts.tone import Tone
@@ -37,8 +38,6 @@ _HEADLINE_WORDS: Mapping[Condition, str] = {
     Condition.FAULTY: "needs attention",
 }
 """What the headline says about a job that needs attention, the worst first."""
-
-_RANKS: Mapping[Condition, int] = {condition: rank for rank, condition in enumerate(Condition)}
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,12 +143,12 @@ def build_jobs_overview(regions: Sequence[RegionJobs], now: Instant, *, has_all_
 
 
 def _find_deployments(known: JudgedJobs) -> Iterable[JudgedJob]:
-    return (job for job in known.by_key.values() if job.verdict.state in _MENTIONED and job.verdict.ok)
+    return (job for job in known.tally.with_deployment if job.verdict.state in _MENTIONED and job.verdict.ok)
 
 
 def _problem_rank(job: _RegionalJob) -> tuple[int, bool]:
     """Return a sort key that puts the worst condition first, and within a condition the critical jobs."""
-    return _RANKS[job.judged.verdict.condition], not job.judged.is_critical
+    return severity_rank(job.judged), not job.judged.is_critical
 
 
 def _deployment_rank(job: _RegionalJob) -> int:

@@ -1,0 +1,340 @@
+"""Jobs on the status page: the rows, the counts, the headline and the recent changes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from html import unescape
+
+import pytest
+from msgspec.structs import replace
+
+from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.changes.events import DatedEvent, PollEvent
+from nomad_exporter.changes.fleet_state import FleetState
+from nomad_exporter.changes.job_differences import compare_jobs
+from nomad_exporter.changes.job_events import JobChange, JobEvent
+from nomad_exporter.changes.limits import combine_job_events
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, Outcome
+from nomad_exporter.verdicts.cluster import cluster_states
+from nomad_exporter.verdicts.evaluate import evaluate
+from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
+from nomad_exporter.verdicts.jobs.states import JOB_STATES, Condition
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.job_regions import COUNTED_AS
+from nomad_exporter.web.status.jobs import MAX_ALL_JOBS, MAX_JOBS, build_jobs_overview
+from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.overview import Overview, Selection, build_overview
+from nomad_exporter.web.status.recent_changes import MAX_CHANGES, recent_changes
+from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
+from tests.support.pages import NOW, get, handle
+from tests.support.region_jobs import (
+    REGION,
+    batch,
+    deploying,
+    gap,
+    given_up,
+    key_of,
+    periodic,
+    read,
+    service,
+    site_with,
+    unread,
+)
+
+WEST = RegionKey("default", "west")
+REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected", remedy="Replace the token.")
+
+
+def page_of(*regions: RegionJobs, target: str = "/", accept: str = "*/*") -> str:
+    response = handle(site_with(*regions), get(target, accept=accept), NOW)
+    assert response.status_code == 200, response.body
+    return response.body.decode()
+
+
+def lines_of(*regions: RegionJobs, prefix: str = "Job", target: str = "/") -> list[str]:
+    return [line for line in page_of(*regions, target=target).splitlines() if line.startswith(prefix)]
+
+
+def html_text(*regions: RegionJobs, target: str = "/") -> str:
+    body = page_of(*regions, target=target, accept="text/html").partition("</style>")[2]
+    return " ".join(unescape(re.sub("<[^>]*>", " ", body)).split())
+
+
+# Rows.
+
+
+def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
+    region = read(given_up(), after=read(service("shop/payments"), ago=900), ago=250)
+
+    row, remedy, summary, agent = page_of(region).splitlines()[:4]
+
+    assert row == "Job shop/payments: down: 0 of 2 running for 4m; Nomad has given up"
+    assert remedy.endswith("nomad job status -namespace=shop payments")
+    assert summary == "Jobs of default/global: 1 job in the namespace shop: 1 needs attention"
+    assert agent.startswith("OK a1 ready")
+    assert "shop/payments ✖ down 0 of 2 running for 4m; Nomad has given up" in html_text(region)
+    assert remedy.removeprefix("  Remedy: ") in html_text(region)
+    assert "<code>nomad job status -namespace=shop payments</code>" in page_of(region, accept="text/html")
+
+
+def test_age_at_the_first_read_is_a_lower_bound() -> None:
+    assert "0 of 2 running for at least 4m;" in page_of(read(given_up(), ago=250))
+
+
+def test_age_of_a_failed_run_is_that_of_the_condition() -> None:
+    [row] = lines_of(read(batch(outcome=Outcome.FAILURE), after=read(), ago=250), prefix="Job ")
+
+    assert row == "Job shop/import: faulty: failed (faulty for 4m)"
+
+
+def test_worst_jobs_of_all_regions_come_first_and_critical_jobs_first_among_equals() -> None:
+    east = read(batch("a/failed", outcome=Outcome.FAILURE), service("a/degraded", 1), given_up("a/down"))
+    west = read(given_up("z/vital"), service("z/starting", 0, starting=1), region=WEST, critical=("z/vital",))
+
+    assert [line.partition(":")[0] for line in lines_of(east, west, prefix="Job ")] == [
+        "Job z/vital in default/west (critical)",
+        "Job a/down in default/global",
+        "Job z/starting in default/west",
+        "Job a/degraded in default/global",
+        "Job a/failed in default/global",
+    ]
+
+
+def test_deployments_are_mentioned_without_alarm() -> None:
+    statuses = (DeploymentStatus.RUNNING, DeploymentStatus.ROLLED_BACK, DeploymentStatus.AWAITING_PROMOTION)
+    region = read(*(deploying(status, name=f"shop/{index}") for index, status in enumerate(statuses)))
+
+    waiting, rolled_back, running = lines_of(region, prefix="Job ")
+
+    assert "wait for promotion" in waiting
+    assert "rolled back" in rolled_back
+    assert running == "Job shop/0: ok: 2 of 2 running; version 1 is being deployed, 1 of 2 healthy (last change 1m ago)"
+    assert "<title>✔ a1 is ready</title>" in page_of(region, accept="text/html")
+
+
+@pytest.mark.parametrize(("target", "limit"), [("/", MAX_JOBS), ("/?all=1", MAX_ALL_JOBS)])
+def test_list_is_limited_and_counts_the_rest(target: str, limit: int) -> None:
+    region = read(*(given_up(f"shop/j{number}") for number in range(600)))
+
+    assert len(lines_of(region, prefix="Job ", target=target)) == limit
+    assert f"Jobs not listed: {600 - limit} more needing attention" in lines_of(region, target=target)
+    text = html_text(region, target=target)
+    assert f"{600 - limit} more needing attention" in text
+    assert ("list more jobs" in text) is (limit == MAX_JOBS)
+
+
+def test_id_stays_text_and_its_command_is_complete() -> None:
+    job_id = "<b>|'" + "x" * 200
+    region = read(given_up(f"shop/{job_id}"))
+    command = f"""nomad job status -namespace=shop '<b>|'"'"'{"x" * 200}'"""
+
+    assert lines_of(region, prefix="  Remedy")[0].endswith(command)
+    assert command in html_text(region)
+    assert "<b>" not in page_of(region, accept="text/html")
+
+
+@pytest.mark.parametrize("accept", ["*/*", "text/html"])
+def test_id_cannot_forge_or_reorder_a_line(accept: str) -> None:
+    page = page_of(read(given_up("shop/a\nOK\x1b\u202e")), accept=accept)
+
+    assert "shop/a OK" in page
+    assert not {"\x1b", "\u202e"} & set(page)
+
+
+# Counts and notes.
+
+
+def test_every_state_that_needs_no_attention_is_counted() -> None:
+    assert set(COUNTED_AS) == {state for state, row in JOB_STATES.items() if Condition.OK in row.conditions}
+
+
+def test_other_jobs_are_counted_as_what_they_are() -> None:
+    region = read(
+        given_up(),
+        service("shop/a"),
+        service("lab/b"),
+        deploying(name="shop/c"),
+        service("shop/d", is_stopped=True),
+        service("shop/e", 0, 0),
+        unread("shop/f"),
+        periodic(last_success=NOW.wall),
+        batch(outcome=Outcome.SUCCESS),
+    )
+
+    assert lines_of(region, prefix="Jobs of") == [
+        "Jobs of default/global: 9 jobs in the namespaces lab, shop: 1 needs attention, 1 unread, 2 running, "
+        "1 being deployed, 1 periodic, 1 succeeded, 1 scaled to 0, 1 stopped"
+    ]
+    assert "Unread: shop/f." in html_text(region)
+
+
+def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
+    assert lines_of(read()) == ["Jobs of default/global: no job in any namespace that the token may list"]
+
+
+def test_missing_capabilities_are_named_with_their_namespaces_and_effects() -> None:
+    namespaces = {
+        "lab": frozenset({Capability.READ_JOB, Capability.READ_JOB_SCALING}),
+        "shop": frozenset({Capability.READ_JOB}),
+    }
+    region = read(unread("lab/db"), service(has_details=False), namespaces=namespaces)
+
+    for text in (page_of(region), html_text(region)):
+        assert "The token lacks read-job-scaling in the namespace lab. Not detected: whether services" in text
+        assert "The token lacks read-job. Not detected: deployments" in text
+
+
+def test_failure_is_shown_with_its_remedy() -> None:
+    region = read(service(), failure=REJECTED)
+
+    for text in (page_of(region), html_text(region)):
+        assert "the jobs token is rejected). Replace the token." in text
+
+
+@pytest.mark.parametrize("reason", GapReason)
+def test_gap_has_its_cause_and_its_remedy(reason: GapReason) -> None:
+    words = reason.replace("_", " ")
+
+    assert f"Jobs of default/global: {words}: the cause\n  Remedy: The remedy.\n" in page_of(gap(reason))
+    assert f"{words} the cause The remedy." in html_text(gap(reason))
+
+
+def test_jobs_without_a_problem_follow_the_agents_in_the_text() -> None:
+    assert page_of(read(service())).startswith("OK a1 ready: The client is ready.\n\nJobs of default/global: 1 job ")
+
+
+def test_cluster_filter_selects_jobs_and_the_page_of_an_agent_has_none() -> None:
+    regions = (read(service()), read(given_up(), region=RegionKey("lab", "global")))
+
+    assert "payments" in html_text(*regions)
+    assert "payments" not in html_text(*regions, target="/?cluster=default")
+    assert "1 running" in html_text(*regions, target="/?cluster=default")
+    assert lines_of(*regions, target="/?agent=a1") == []
+
+
+# The headline.
+
+
+def overview_of(fleet: Fleet, regions: Sequence[RegionJobs]) -> Overview:
+    snapshots = [replace(snapshot, region=REGION.name) for snapshot in fleet.values()]
+    evaluations = evaluate(snapshots, snapshots, AT, THRESHOLDS)
+    clusters = cluster_states(evaluations, {"default"}, AT, THRESHOLDS)
+    jobs = build_jobs_overview(regions, NOW)
+    return build_overview(evaluations, clusters, Selection(), FleetState(), AT, jobs=jobs)
+
+
+@pytest.mark.parametrize(
+    ("regions", "tone", "headline"),
+    [
+        ([read(service(), deploying(name="shop/api"))], Tone.OK, "default/global works"),
+        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, "default/global works"),
+        ([gap(GapReason.NOT_MONITORED)], Tone.OK, "default/global works; jobs are not monitored"),
+        ([gap(GapReason.UNREAD)], Tone.UNKNOWN, "The state of jobs is unknown"),
+        ([read(), gap(GapReason.OUTDATED, WEST)], Tone.UNKNOWN, "The state of jobs in default/west is unknown"),
+        ([read(unread(), service("shop/api"))], Tone.UNKNOWN, "The state of 1 job is unknown"),
+        ([read(service(), failure=REJECTED)], Tone.WARN, "Jobs are read only in part"),
+        ([read(given_up(), unread())], Tone.BAD, "shop/payments is down"),
+        ([read(service(running=0, starting=1))], Tone.WARN, "shop/web does not run yet"),
+        ([read(service(running=1))], Tone.WARN, "shop/web is degraded"),
+        ([read(batch(outcome=Outcome.FAILURE))], Tone.WARN, "shop/import needs attention"),
+        ([read(service("a/a", 1), given_up())], Tone.BAD, "shop/payments is down; 1 more job needs attention"),
+        ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "a/0 is down; 98 more jobs need attention"),
+        ([read(given_up("a/" + "x" * 999))], Tone.BAD, f"a/{'x' * 57}… is down"),
+        (
+            [gap(GapReason.NOT_MONITORED), read(given_up(), region=WEST)],
+            Tone.BAD,
+            "shop/payments is down in default/west; jobs in default/global are not monitored",
+        ),
+    ],
+)
+def test_headline_of_a_working_cluster(regions: list[RegionJobs], tone: Tone, headline: str) -> None:
+    overview = overview_of(cluster(3), regions)
+
+    assert (overview.tone, overview.headline) == (tone, headline)
+
+
+@pytest.mark.parametrize(
+    ("voters", "lost", "headline"),
+    [
+        (3, ["s2", "s3"], "default/global has no quorum: 1 of 3 servers responds"),
+        (3, ["s3"], "default/global: no other server may stop; shop/payments is down"),
+        (5, ["s5"], "default/global works without s5; shop/payments is down"),
+        (3, ["c1"], "1 agent is not ready; shop/payments is down"),
+    ],
+)
+def test_faults_of_servers_and_agents_come_before_jobs(voters: int, lost: list[str], headline: str) -> None:
+    fleet = {**cluster(voters), "c1": client()}
+    fleet |= {name: dead(fleet[name]) for name in lost}
+
+    overview = overview_of(fleet, [read(given_up())])
+
+    assert (overview.tone, overview.headline) == (Tone.BAD, headline)
+
+
+def test_title_and_icon_follow_the_jobs() -> None:
+    page = page_of(read(given_up()), accept="text/html")
+
+    assert "<title>✖ shop/payments is down</title>" in page
+    assert "%23d03a2f" in page
+    assert page.index("<caption>Jobs") < page.index("<caption>Agents")
+
+
+# Recent changes.
+
+
+def changes_between(first: RegionJobs, second: RegionJobs) -> list[tuple[str, str, str]]:
+    known, _ = compare_jobs({}, [first])
+    _, events = compare_jobs(known, [second])
+    dated = [DatedEvent(NOW, event) for event in combine_job_events(events)]
+    return [(row.subject, row.message, row.details) for row in recent_changes(dated, (), Names([]), NOW)]
+
+
+def test_changes_of_jobs_in_words() -> None:
+    before = read(*(service(f"shop/{name}") for name in "abcd"))
+    after = read(
+        given_up("shop/a"), service("shop/b", 0, 0), service("shop/c", is_stopped=True), deploying(name="shop/d")
+    )
+
+    assert changes_between(before, after) == [
+        ("shop/d", "deployment started", "version 1"),
+        ("shop/c", "stopped", ""),
+        ("shop/b", "scaled", "group app from 2 to 0"),
+        ("shop/a", "down", "0 of 2 running; Nomad has given up"),
+    ]
+
+
+def test_many_stopped_jobs_take_two_rows() -> None:
+    names = [f"a/{number:02}" for number in range(100)]
+
+    rows = changes_between(read(*map(service, names)), read(*(service(name, is_stopped=True) for name in names)))
+
+    assert rows == [
+        ("95 more jobs", "stopped", "a/05, a/06, a/07, a/08, a/09, …"),
+        ("a/00, a/01, a/02, a/03, a/04", "stopped", ""),
+    ]
+
+
+def stop(name: str, second: float = 0.0, region: RegionKey = REGION) -> DatedEvent:
+    return DatedEvent(NOW + second, JobEvent(region, key_of(name), JobChange.STOPPED))
+
+
+def test_jobs_do_not_push_out_the_rows_of_agents() -> None:
+    restart = DatedEvent(NOW, PollEvent(("default", "s1"), Change(Event.RESTARTED)))
+    events = [restart, *(stop(f"a/{number}", 10.0 * number) for number in range(1, 100))]
+
+    rows = recent_changes(events, (), Names([]), NOW + 1000)
+
+    assert [len(rows), rows[0].subject, rows[-1].subject] == [MAX_CHANGES + 1, "a/99", "s1"]
+    assert [row.subject for row in recent_changes(events, {("default", "s1")}, Names([]), NOW + 1000)] == ["s1"]
+
+
+def test_change_names_its_region_only_if_there_are_several() -> None:
+    one_region = list(cluster(3).values())
+    two_regions = [*one_region, replace(cluster(4)["s4"], region=WEST.name)]
+    events = [stop("shop/web", region=WEST)]
+
+    assert recent_changes(events, (), Names(one_region), NOW)[0].subject == "shop/web"
+    assert recent_changes(events, (), Names(two_regions), NOW)[0].subject == "shop/web in default/west"
