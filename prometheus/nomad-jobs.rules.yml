@@ -22,7 +22,8 @@ groups:
       - record: nomad:job_problem:info
         expr: |
           group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, state, condition) (
-            nomad_job_state{state!~"running|deploying|deployment_paused|stopped|scaled_to_zero|succeeded|ended|scheduled|disabled|parameterized|unread"}
+            nomad_job_state{condition!~"ok|unknown"}
+            or nomad_job_state{state=~"awaiting_promotion|rolled_back"}
             or nomad:job_problem:info
               and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_jobs[3m])
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs

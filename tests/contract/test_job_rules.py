@@ -5,11 +5,11 @@ import re
 import pytest
 import yaml
 
-from nomad_exporter.verdicts.jobs.states import JOB_STATES, Condition, JobState
+from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from tests.support.profiles import share
 from tests.support.rule_tests import START, RuleTest, begun, ended, labelled
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import JOB_RULES, load_alerts, load_rules
+from tools.rules import JOB_RULES, load_alerts
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -287,14 +287,6 @@ def test_rules_and_texts_name_only_existing_states_and_conditions():
 
     assert named(r'\bstate[=!~]+"(.*?)"') | named(r"eq \$state (.*?)}}") <= set(JobState)
     assert named(r'\bcondition[=!~]+"(.*?)"') <= set(Condition)
-
-
-def test_rules_record_every_state_that_is_a_fault():
-    [problems] = [rule for rule in load_rules([JOB_RULES]) if rule.get("record") == "nomad:job_problem:info"]
-    [left_out] = re.findall(r'state!~"(.*?)"', problems["expr"])
-    harmless = {state for state, row in JOB_STATES.items() if set(row.conditions) <= {Condition.OK, Condition.UNKNOWN}}
-
-    assert set(left_out.split("|")) == harmless - {JobState.ROLLED_BACK, JobState.AWAITING_PROMOTION}
 
 
 @pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_alerts([JOB_RULES])}))
