@@ -440,7 +440,7 @@ groups:
             which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
-      # Longer than the first reads of a large region take.
+      # A request fails, jobs stay unknown, or a limit leaves jobs out. Longer than the first reads of a large region take.
       - alert: NomadJobsIncomplete
         expr: |
           group by (job, nomad_cluster, nomad_region) (
@@ -448,6 +448,8 @@ groups:
             or last_over_time(nomad_cluster_jobs{condition="unknown"}[3m]) > 0
               unless on (job, instance, nomad_cluster, nomad_region)
                 last_over_time(nomad_cluster_jobs_capability{capability="read-job-scaling"}[3m]) == 0
+            or last_over_time(nomad_agent_info[3m])
+              and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
           )
         for: 15m
         labels:

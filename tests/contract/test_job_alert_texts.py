@@ -6,11 +6,19 @@ import shlex
 
 import pytest
 
+from nomad_exporter.metrics.families.jobs import job_metrics
+from nomad_exporter.metrics.formats import render_table
+from nomad_exporter.metrics.subject_metrics import InRegion
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
+from tests.support.job_server import read_recording
 from tests.support.rule_tests import firing_alerts, labelled
 from tools.rules import JOB_RULES, load_alerts
 
 MINUTE = 61
 """When every alert about a lasting fault fires."""
+
+NAMES = {alert["alert"] for alert in load_alerts([JOB_RULES])}
 
 REGION = 'job="nomad",nomad_cluster="prod",nomad_region="eu"'
 
@@ -165,8 +173,7 @@ def alerts(tmp_path_factory):
     """Return the labels and texts of the alerts by the ID of the job. A pair of exporters reports them."""
     series = series_of(JOBS)
     pair = labelled(series, 'instance="e1",pod="p1"') | labelled(series, 'instance="e2",pod="p2"')
-    names = {alert["alert"] for alert in load_alerts([JOB_RULES])}
-    found = firing_alerts(pair, names, MINUTE, tmp_path_factory.mktemp("promtool"), JOB_RULES)
+    found = firing_alerts(pair, NAMES, MINUTE, tmp_path_factory.mktemp("promtool"), JOB_RULES)
     return {name: [(labels, texts) for labels, texts in found if labels["nomad_job"] == name] for name in JOBS}
 
 
@@ -222,3 +229,29 @@ def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_export
         "meta_team": "shop",
         "meta_tier": "1",
     }
+
+
+def exported(judged, minutes):
+    """Return the series that the exporter serves about each of these jobs."""
+    region = RegionKey("prod", "eu")
+    metrics = job_metrics(())
+    lines = []
+    for job in metrics.items(judged):
+        chunks = render_table(metrics.item_families, InRegion(region, job), metrics.item_labels(region, job))
+        lines += b"".join(chunks).decode().splitlines()
+    samples = (line.rsplit(" ", 1) for line in lines)
+    return {key: [(float(value), minutes)] for key, value in samples}
+
+
+def test_each_broken_job_of_a_real_cluster_raises_an_alert_and_no_other_job_does(tmp_path):
+    jobs, now = read_recording()
+    judged = judge_jobs((), jobs, None, now)
+    verdicts = {key: job.verdict for key, job in judged.by_key.items()}
+    # In a single read, the restart of a task looks like a drain.
+    broken = {key for key, verdict in verdicts.items() if not verdict.ok and verdict.state != "replacing"}
+    broken |= {key for key, verdict in verdicts.items() if verdict.state == "rolled_back"}
+
+    found = firing_alerts(exported(judged, 11), NAMES, 10, tmp_path, JOB_RULES)
+
+    assert len(broken) > 10
+    assert sorted((labels["nomad_namespace"], labels["nomad_job"]) for labels, _ in found) == sorted(broken)

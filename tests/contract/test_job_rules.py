@@ -209,7 +209,7 @@ HARMLESS = {
 
 
 def region(*, monitored=((1, LONG),), has_leader=1, **more):
-    """Return the series about the jobs of a region as a whole. ``more`` has the labels of series that are 1 or 0."""
+    """Return the series about the jobs of a region as a whole. ``more`` has labels and a value by metric name."""
     return {
         f"nomad_cluster_jobs_monitored{{{REGION}}}": monitored,
         f"nomad_cluster_has_leader{{{REGION}}}": [(has_leader, LONG)],
@@ -224,6 +224,7 @@ FAILING = (f'{EXPORTER},agent="s1",source="jobs",reason="timeout"', 1)
 UNKNOWN = (f'{REGION},condition="unknown"', 1)
 NO_COUNTS = (f'{REGION},nomad_namespace="shop",capability="read-job-scaling"', 0)
 REJECTED = (f'{REGION},reason="unauthorized"', 1)
+OMITTED = (f'{EXPORTER},agent="s1",source="jobs",kind="jobs"', 1)
 NOT_READ, INCOMPLETE = one("JobsUnread"), one("JobsIncomplete")
 
 REGIONS = [
@@ -240,6 +241,7 @@ REGIONS = [
         {19.5: {}, 20: INCOMPLETE},
     ),
     case("jobs that stay unknown are told", region(nomad_cluster_jobs=UNKNOWN), {14.5: {}, 15: INCOMPLETE}),
+    case("omitted jobs are told", region(nomad_exporter_poll_omitted_values=OMITTED), {14.5: {}, 15: INCOMPLETE}),
 ]
 
 HARMLESS_REGIONS = {
@@ -274,7 +276,7 @@ def test_every_alert_has_a_case():
 
 
 def test_rules_and_texts_use_only_metrics_of_the_exporter():
-    used = set(re.findall(r"\bnomad_(?:job|cluster|agent)_\w+", JOB_RULES.read_text()))
+    used = set(re.findall(r"\bnomad_(?:job|cluster|agent|exporter_poll)_\w+", JOB_RULES.read_text()))
 
     assert used <= FAMILY_NAMES
 
