@@ -345,3 +345,27 @@ def test_quorum_of_clients_alone_is_no_yes(
     assert check("quorum", "--config.file", fleet_with_roles(tmp_path, "c1", "c2")) == 2
     assert capsys.readouterr().out.startswith("CRITICAL default/unknown quorum: unknown: No server of this cluster ")
     assert polled[0].agents == []
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (["--job", "web"], "--job applies only to the question jobs (got ready); use check jobs --job"),
+        (["jobs", "--job", "web", "--job", "api"], "--job must be given once (got 2 values)"),
+        (["jobs", "--namespace", ""], "--namespace must not be empty"),
+        (["jobs", "--agent", "s1"], "--agent does not apply to jobs; "),
+        (["jobs", "web"], "Got unexpected extra argument (web). Did you mean to put --job before it?"),
+    ],
+)
+def test_unclear_selection_of_jobs_is_refused(error_of: Callable[..., str], arguments: list[str], error: str) -> None:
+    assert error_of(*arguments).startswith(error)
+
+
+def test_unusable_jobs_token_ends_only_the_wait_for_jobs(
+    polled: list[Polled], error_of: Callable[..., str], tmp_path: Path
+) -> None:
+    arguments = ("--wait", "10ms", "--nomad.jobs-token-file", str(tmp_path / "missing"))
+
+    assert "--nomad.jobs-token-file" in error_of("jobs", *arguments)
+    assert check("ready", *arguments) == 2
+    assert len(polled) == 1

@@ -1,0 +1,330 @@
+"""``check jobs`` without sockets: which agent it asks, what it requests, and what it concludes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.cli.check.job_regions import MAX_CLIENTS, choose_candidates
+from nomad_exporter.cli.check.jobs import JobsCheck
+from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
+from nomad_exporter.cli.check.selection import Selection
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.client.tls import Certificates
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.verdicts.jobs.report import JobsReport
+from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines
+from nomad_exporter.verdicts.jobs.report_selection import select_jobs
+from nomad_sim.api.routes import NomadApi
+from tests.support.answers import REFUSED
+from tests.support.clusters import pass_time
+from tests.support.job_server import CORE, DENIED, EVERYTHING, JobServer, json_reply
+from tests.support.sim_requests import api_of_two_regions, respond, with_clients
+
+S1, S2, S3, C1 = "s1.global", "s2.global", "s3.global", "c1"
+
+JOBS_TOKEN = Credentials(jobs_token_file=Path("jobs.token"))
+
+
+def listed(name: str, **changed: object) -> Agent:
+    return replace(Agent(name, Address("http", name, 4646)), **changed)
+
+
+class Nomad:
+    """Simulated agents, whose requests about jobs a ``JobServer`` answers. It has the running service ``web``."""
+
+    def __init__(self, api: NomadApi) -> None:
+        self.api = api
+        self.jobs = JobServer()
+        self.jobs.put("web", wanted=2)
+        self.faults: dict[str, Mapping[str, Reply | Failure]] = {}
+        """For an agent's name, the reply or the failure for the paths that contain a text."""
+        self.requests: list[tuple[str, str]] = []
+        self.warnings: list[str] = []
+
+    def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
+        configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
+        return JobsCheck(
+            Selection(configured, (), frozenset()),
+            select_jobs(**selected),
+            poll_timeout=4.0,
+            connect=lambda agent: _Wire(self, agent.name),
+            clock=lambda: self.jobs.now,
+            warn=self.warnings.append,
+        )
+
+    def ask(self, *agents: Agent | str, **selected: str) -> JobsReport:
+        return self.check(*agents, **selected).attempt(30.0)
+
+    def deny_all_but_jobs(self) -> None:
+        for name in self.api.cluster.world.agents:
+            self.faults[name] = {"/v1/agent/self": DENIED, "/v1/agent/members": DENIED}
+
+    def stop(self, name: str) -> None:
+        self.faults[name] = {"/": REFUSED}
+
+    def asked_for_jobs(self) -> set[str]:
+        return {name for name, path in self.requests if path.startswith("/v1/job")}
+
+
+class _Wire:
+    certificates = Certificates()
+    closures = 0
+    token = None
+
+    def __init__(self, nomad: Nomad, name: str) -> None:
+        self._nomad = nomad
+        self._name = name
+
+    def get(self, path: str, seconds: float, body_limit: int, **options: bool) -> Reply | Failure:
+        self._nomad.requests.append((self._name, path))
+        for text, fault in self._nomad.faults.get(self._name, {}).items():
+            if text in path:
+                return fault
+        if not path.startswith(("/v1/agent/", "/v1/status/")):
+            return self._nomad.jobs.send(path, seconds, body_limit, **options)
+        response = respond(self._nomad.api, self._name, f"GET {path}")
+        return Reply(response.status, response.body)
+
+
+@pytest.fixture
+def nomad() -> Nomad:
+    return Nomad(NomadApi(with_clients()))
+
+
+@pytest.fixture
+def federation() -> Nomad:
+    api = api_of_two_regions()
+    pass_time(api.cluster, 5.0)
+    return Nomad(api)
+
+
+def test_region_is_read_once_and_never_stale(nomad: Nomad) -> None:
+    report = nomad.ask(C1, S1, S2, S3)
+
+    assert report.answer.message.startswith("1 of 1 jobs ok in default/global.")
+    assert nomad.asked_for_jobs() == {nomad.api.cluster.world.leader_of(S1).name}
+    assert nomad.jobs.paths_with("stale") == []
+
+
+@pytest.mark.parametrize("names", [[S1], [C1], [C1, S1, S2, S3]])
+def test_token_for_jobs_alone_is_enough(nomad: Nomad, names: list[str]) -> None:
+    nomad.deny_all_but_jobs()
+
+    assert nomad.ask(*names).answer.message.startswith("1 of 1 jobs ok in default/unknown.")
+    assert nomad.warnings == []
+
+
+@pytest.mark.parametrize(
+    ("agent", "is_sent"),
+    [
+        pytest.param(listed(S1), True, id="server"),
+        pytest.param(listed(C1), False, id="client"),
+        pytest.param(listed(C1, roles=frozenset({Role.SERVER})), False, id="client that is listed as a server"),
+        pytest.param(listed(S1, roles=frozenset({Role.CLIENT})), False, id="listed client that claims to be a server"),
+    ],
+)
+def test_jobs_token_goes_only_to_a_server(nomad: Nomad, agent: Agent, is_sent: bool) -> None:
+    nomad.jobs.token = {"*": CORE}
+    nomad.jobs.jobs_token = {"*": EVERYTHING}
+
+    report = nomad.ask(replace(agent, credentials=JOBS_TOKEN))
+
+    assert report.answer.ok
+    assert any(with_jobs_token for _, with_jobs_token in nomad.jobs.requests) == is_sent
+    assert bool(report.survey.not_checked) == bool(nomad.warnings) == (not is_sent)
+
+
+def test_token_without_list_jobs_gets_a_remedy_for_the_command(nomad: Nomad) -> None:
+    nomad.jobs.token = {}
+
+    answer = nomad.ask(S1).answer
+
+    assert (answer.state.name, answer.reason) == ("UNKNOWN", "not_monitored")
+    assert "--nomad.token-file" in answer.remedy
+
+
+@pytest.mark.parametrize("name", [S1, C1])
+def test_jobs_are_not_read_without_a_leader(nomad: Nomad, name: str) -> None:
+    nomad.faults[name] = {"/v1/status/leader": json_reply("")}
+
+    answer = nomad.ask(name).answer
+
+    assert (answer.state.name, answer.reason) == ("UNKNOWN", "unread")
+    assert f"no leader is reached through {name}" in answer.message
+    assert nomad.asked_for_jobs() == set()
+
+
+def test_server_that_names_a_leader_but_does_not_reach_it_is_not_asked(nomad: Nomad) -> None:
+    nomad.faults[S1] = {"/v1/agent/health": Reply(500, b'{"server": {"ok": false, "message": "rpc error"}}')}
+
+    assert nomad.ask(S1).answer.reason == "unread"
+
+
+def test_agent_that_does_not_respond_is_named(nomad: Nomad) -> None:
+    nomad.stop(S1)
+
+    answer = nomad.ask(S1).answer
+
+    assert answer.state.name == "UNKNOWN"
+    assert f"no usable response from {S1} (connection refused)" in answer.message
+
+
+def test_dead_server_does_not_hide_the_jobs_of_its_region(nomad: Nomad) -> None:
+    nomad.stop(S1)
+
+    assert nomad.ask(S1, S2, S3).answer.ok
+    assert nomad.warnings == []
+
+
+def test_dead_agent_whose_region_cannot_be_known_is_a_warning(nomad: Nomad) -> None:
+    nomad.deny_all_but_jobs()
+    nomad.stop(S1)
+
+    assert nomad.ask(S1, S2).answer.ok
+    assert nomad.warnings[0].startswith(f"No leader is reached through {S1}.")
+
+
+def test_next_agent_is_asked_after_a_failed_read(nomad: Nomad) -> None:
+    nomad.faults[S1] = {"/v1/jobs": Reply(500, b"rpc error")}
+
+    assert "HTTP 500" in nomad.ask(S1).answer.message
+    assert nomad.ask(C1, S1).answer.ok
+
+
+def test_cluster_that_cannot_be_read_prevents_a_yes(nomad: Nomad) -> None:
+    nomad.stop(S2)
+
+    report = nomad.ask(S1, listed(S2, cluster="lab"))
+
+    assert [entry.name for entry in report.failing] == ["lab/unknown"]
+
+
+def test_agents_of_one_region_that_name_different_leaders_get_no_yes(nomad: Nomad) -> None:
+    nomad.faults[S2] = {"/v1/status/leader": json_reply("10.9.9.9:4647")}
+
+    answer = nomad.ask(S1, S2).answer
+
+    assert not answer.ok
+    assert "different leaders" in answer.message
+
+
+@pytest.mark.parametrize("knows_regions", [True, False])
+def test_each_region_is_read(federation: Nomad, knows_regions: bool) -> None:
+    if not knows_regions:
+        federation.deny_all_but_jobs()
+
+    assert federation.ask("s1.east", "s1.west").survey.total == 2
+    assert federation.asked_for_jobs() == {"s1.east", "s1.west"}
+
+
+def test_only_the_selected_region_is_read(federation: Nomad) -> None:
+    assert federation.ask("s1.east", "s1.west", region="west").answer.ok
+    assert federation.asked_for_jobs() == {"s1.west"}
+
+
+def test_region_whose_servers_are_all_dead_prevents_a_yes(federation: Nomad) -> None:
+    federation.stop("s1.west")
+
+    assert federation.ask("s1.east", "s1.west").answer.reason == "unread"
+
+
+def put_services(nomad: Nomad, count: int) -> None:
+    for number in range(count):
+        nomad.jobs.put(f"service-{number}")
+
+
+def test_reads_go_on_until_every_job_is_read(nomad: Nomad, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nomad_exporter.regions.jobs.session.MAX_SINGLE_REQUESTS", 10)
+    put_services(nomad, 34)
+
+    assert nomad.ask(S1).answer.message.startswith("35 of 35 jobs ok")
+
+
+def test_reads_end_when_they_make_no_progress(nomad: Nomad) -> None:
+    nomad.jobs.token = {"*": {"list-jobs"}}
+
+    assert nomad.ask(S1).answer.reason == "unread"
+    assert len(nomad.jobs.paths_with("/scale")) == 2
+
+
+def test_named_job_takes_few_requests(nomad: Nomad) -> None:
+    put_services(nomad, 50)
+
+    assert nomad.ask(S1, job="web").answer.ok
+    assert nomad.jobs.paths_with("/v1/job/") == ["/v1/job/web/scale?namespace=default"]
+
+
+def test_lack_of_time_is_named_and_the_next_attempt_goes_on(nomad: Nomad) -> None:
+    put_services(nomad, 120)
+    nomad.jobs.seconds_per_request = 0.05
+    check = nomad.check(S1)
+
+    first = check.attempt(5.0).answer
+
+    assert (first.state.name, first.remedy.partition(",")[0]) == ("UNKNOWN", "Raise --timeout")
+    assert check.attempt(5.0).answer.ok
+
+
+def test_broken_job_is_a_no_although_the_time_runs_out(nomad: Nomad) -> None:
+    put_services(nomad, 120)
+    nomad.jobs.put("payments", summary={}, Status="dead")
+    nomad.jobs.seconds_per_request = 0.2
+
+    assert nomad.check(S1).attempt(5.0).answer.reason == "given_up"
+
+
+def test_next_attempt_asks_only_for_changes(nomad: Nomad) -> None:
+    put_services(nomad, 60)
+    nomad.jobs.put("web", wanted=2, summary={"Running": 1})
+    check = nomad.check(S1)
+    assert check.attempt(30.0).answer.reason == "partly_running"
+    nomad.jobs.put("web", wanted=2)
+    nomad.requests.clear()
+
+    assert check.attempt(30.0).answer.ok
+    assert len(nomad.requests) < 30
+    assert not any("/v1/agent/" in path for _, path in nomad.requests)
+
+
+def test_earlier_answer_is_not_reported_after_a_failure(nomad: Nomad) -> None:
+    check = nomad.check(S1)
+    assert check.attempt(30.0).answer.ok
+
+    nomad.stop(S1)
+    assert [check.attempt(30.0).answer.reason for _ in range(2)] == ["unread", "unread"]
+
+    nomad.faults.clear()
+    assert check.attempt(30.0).answer.ok
+
+
+def test_bug_in_a_read_is_no_timeout(nomad: Nomad) -> None:
+    nomad.jobs.scales.clear()  # The request for the counts now raises KeyError.
+
+    assert "internal error: KeyError" in nomad.ask(S1).answer.message
+
+
+def test_warning_replaces_critical_in_every_line_and_in_the_json(nomad: Nomad) -> None:
+    nomad.jobs.put("web", wanted=2, summary={"Running": 1})
+
+    report = downgrade_critical_jobs(nomad.ask(S1))
+    document = json.loads(format_jobs_json(report))
+
+    assert [line.split()[0] for line in format_jobs_lines(report).splitlines()] == ["WARNING", "WARNING", "Remedy:"]
+    assert (document["verdict"], document["ok"], document["state"]) == ("jobs", False, "WARNING")
+
+
+def test_candidates_are_all_possible_servers_a_few_clients_and_the_other_seeds() -> None:
+    clients = [listed(f"c{number}", roles=frozenset({Role.CLIENT})) for number in range(10)]
+    seeds = [Seed(listed(S1)), Seed(listed("nomad.example.org"))]
+
+    names = [agent.name for agent in choose_candidates([*clients, listed(S1), listed(S2)], seeds)]
+
+    assert names[MAX_CLIENTS:] == [S1, S2, "http://nomad.example.org:4646"]
