@@ -169,6 +169,6 @@ def check_lines() -> Iterator[str]:
     for jobs_report in _job_reports():
         answer = replace(jobs_report.answer, name="NAME", message="MESSAGE", remedy="REMEDY")
         failing = [replace(entry, name="NAME", message="DETAIL", remedy="REMEDY") for entry in jobs_report.failing]
-        lines = format_jobs_lines(replace(jobs_report, answer=answer, failing=failing[:2]))
+        lines = format_jobs_lines(replace(jobs_report, answer=answer, failing=failing))
         lines = re.sub(r"jobs: \w+: ", "jobs: REASON: ", lines).replace("DETAIL", "MESSAGE")
         yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

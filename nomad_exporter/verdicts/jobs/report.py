@@ -99,7 +99,7 @@ def _worst_first(entries: Iterable[Entry]) -> list[Entry]:
 
 def _answer_about_job(jobs: Sequence[Entry], survey: Survey, selection: JobSelection) -> Entry:
     """Return the answer about a named job, as if it were yes. ``jobs`` has an entry for each region of the job."""
-    message = " ".join([*(job.message for job in jobs[:MAX_ENTRIES]), *describe_limits(survey)])
+    message = " ".join([*(job.message for job in jobs[:MAX_ENTRIES]), *describe_limits(survey, selection)])
     if len(jobs) == 1:
         return replace(jobs[0], message=message)
     return Entry(name=str(selection), state=CheckState.OK, reason=VerdictReason.OK, message=message)
@@ -107,7 +107,7 @@ def _answer_about_job(jobs: Sequence[Entry], survey: Survey, selection: JobSelec
 
 def _answer_about_many(survey: Survey, selection: JobSelection) -> Entry:
     """Return the answer about all jobs or about a namespace, as if it were yes."""
-    sentences = [*describe_counts(survey, selection), *describe_limits(survey)]
+    sentences = [*describe_counts(survey, selection), *describe_limits(survey, selection)]
     # A token for some namespaces gets a shorter list without any error, so only the user can notice that.
     if survey.read and not selection.namespace:
         sentences.append(describe_namespaces(survey))

@@ -69,14 +69,17 @@ def _describe_deployments(survey: Survey) -> Iterator[str]:
         yield f"Deployments: {format_list(names, omitted=survey.deployments - len(names))}."
 
 
-def describe_limits(survey: Survey) -> Iterator[str]:
+def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
     """Yield the sentences about what the answer does not cover."""
     if survey.gaps:
         yield gap_entry(*survey.gaps[0]).message
     if len(survey.gaps) > 1:
         others = [f"{region_name(region)} ({gap.reason})" for region, gap in survey.gaps[1:]]
         yield f"Also without an answer: {format_list(others)}."
-    if survey.not_checked:
+    if survey.not_checked and selection.job:
+        # The verdict of a job that seems to run well already says what is not monitored.
+        yield "The token lacks the capability read-job."
+    elif survey.not_checked:
         aspects = ", ".join(_ASPECTS[aspect] for aspect in survey.not_checked)
         yield f"Not checked, because that needs the capability read-job: {aspects}."
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
 from nomad_exporter.base.text import MAX_KNOWN, format_list
 from nomad_exporter.verdicts.jobs.report import JobsReport
-from nomad_exporter.verdicts.jobs.report_entries import Entry, deployment_details, job_labels
+from nomad_exporter.verdicts.jobs.report_entries import MAX_ENTRIES, Entry, deployment_details, job_labels
 from nomad_exporter.verdicts.jobs.report_survey import Survey
 from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.texts import without_first_look
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.verdicts.text_output import to_plain_text
 
@@ -66,7 +68,7 @@ def format_jobs_lines(report: JobsReport) -> str:
     answer = report.answer
     is_answer_enough = all(entry.message in answer.message for entry in report.failing)
     entries = [answer] if is_answer_enough else [answer, *report.failing]
-    lines = [*map(_entry_line, entries), *_remedy_lines(report)]
+    lines = [*map(_entry_line, entries), *_omission_lines(report), *_remedy_lines(report)]
     lines = [to_plain_text(line) for line in lines]
     if report.survey.total:
         lines[0] += f" | {_performance_data(report.survey)}"
@@ -86,10 +88,23 @@ def _remedy_lines(report: JobsReport) -> list[str]:
         return []
     if len(report.failing) <= 1:
         return [f"  Remedy: {report.answer.remedy}"]
-    names_by_remedy: dict[str, list[str]] = {}
+    entries_by_advice: dict[str, list[Entry]] = defaultdict(list)
     for entry in report.failing:
-        names_by_remedy.setdefault(entry.remedy, []).append(entry.name)
-    return [f"  Remedy for {format_list(names)}: {remedy}" for remedy, names in names_by_remedy.items()]
+        entries_by_advice[without_first_look(entry.remedy)].append(entry)
+    # Jobs with the same advice share a line, whose command is about the first of them.
+    return [
+        f"  Remedy for {format_list([entry.name for entry in entries])}: {entries[0].remedy}"
+        for entries in entries_by_advice.values()
+    ]
+
+
+def _omission_lines(report: JobsReport) -> list[str]:
+    """Return a line that counts the jobs for which the list of failing jobs has no room, if there are any."""
+    not_ok = report.survey.total - report.survey.counts[Condition.OK]
+    omitted = not_ok - sum(1 for entry in report.failing if "nomad_job" in entry.labels)
+    if len(report.failing) < MAX_ENTRIES or omitted <= 0:
+        return []
+    return [f"  Not listed: {omitted} more. Select with --namespace or --job."]
 
 
 def _performance_data(survey: Survey) -> str:

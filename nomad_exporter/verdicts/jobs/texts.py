@@ -9,6 +9,8 @@ from collections.abc import Mapping, Sequence
 from nomad_exporter.base.text import format_list, printable
 from nomad_exporter.regions.jobs.model import Group, Job, JobKey, PlacementReason
 
+_FIRST_LOOK = " First look: "
+
 PLACEMENT_CAUSES: Mapping[PlacementReason | None, str] = {
     PlacementReason.CPU: "no suitable client has enough free CPU",
     PlacementReason.MEMORY: "no suitable client has enough free memory",
@@ -37,7 +39,12 @@ def job_command(subcommand: str, key: JobKey) -> str:
 
 def with_first_look(advice: str, key: JobKey) -> str:
     """Return a remedy that ends with the command that shows the job. No full stop follows, which would be pasted."""
-    return f"{advice} First look: {job_command('status', key)}"
+    return f"{advice}{_FIRST_LOOK}{job_command('status', key)}"
+
+
+def without_first_look(remedy: str) -> str:
+    """Return the advice of a remedy, which jobs in the same state have in common."""
+    return remedy.partition(_FIRST_LOOK)[0]
 
 
 def format_time(timestamp: float) -> str:

@@ -204,6 +204,13 @@ def test_yes_says_what_was_not_checked(job: Job, aspects: list[str]) -> None:
     assert ("needs the capability read-job" in document["message"]) == bool(aspects)
 
 
+@pytest.mark.parametrize("job", [service("web", has_details=False), periodic("web", has_details=False)])
+def test_yes_about_one_job_says_once_what_was_not_checked(job: Job) -> None:
+    message = report([region_of(job)], job="web").answer.message
+
+    assert message.endswith(" not monitored. The token lacks the capability read-job.")
+
+
 def test_region_without_any_job_is_a_yes_that_says_so() -> None:
     answer = report([region_of()]).answer
 
@@ -289,6 +296,14 @@ def test_lists_are_capped_and_counts_are_exact() -> None:
     assert len(document["failing"]) == len(document["details"]["deployments"]) == MAX_ENTRIES
     assert (document["details"]["jobs"], document["details"]["conditions"]["down"]) == (100, 50)
     assert document["message"].count("and 45 more.") == 2
+
+
+def test_lines_count_the_jobs_that_they_leave_out_and_share_their_advice() -> None:
+    *_, omission, remedy = format_jobs_lines(report(many_jobs(50))).splitlines()
+
+    assert omission.startswith("  Not listed: 30 more.")
+    assert remedy.startswith("  Remedy for shop/broken-0, shop/broken-1, ")
+    assert remedy.endswith("-namespace=shop broken-0")
 
 
 @pytest.mark.parametrize("selected", [{}, {"namespace": "shop"}, {"job": "broken-1"}, {"job": "missing"}])
