@@ -1,4 +1,4 @@
-"""The control page: lists the agents, injects faults into them and runs incidents."""
+"""The control page: lists the agents and the jobs, injects faults into them and runs incidents."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ from urllib.parse import urlsplit
 
 from nomad_sim import listing
 from nomad_sim.asgi import Application, Message, Receive, Send
-from nomad_sim.faults import FAULTS, ConflictError, inject
+from nomad_sim.faults import FAULTS, ConflictError, inject, inject_job_fault
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.requirements import cluster_shape, missing_requirements
 from nomad_sim.incidents.runner import IncidentRunner
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.page import NO_REFRESH, View, render_page
 
 TextResponse = tuple[HTTPStatus, str]
@@ -25,7 +26,11 @@ Headers = Mapping[str, str]
 Action = Callable[[], Awaitable[str]]
 """Changes the cluster and returns a text about the result."""
 
-PAGES: Mapping[str, Callable[[IncidentRunner], str]] = {"/": listing.list_agents, "/incidents": listing.list_incidents}
+PAGES: Mapping[str, Callable[[IncidentRunner], str]] = {
+    "/": listing.list_agents,
+    "/jobs": listing.list_jobs,
+    "/incidents": listing.list_incidents,
+}
 
 _WRONG_METHOD = (HTTPStatus.METHOD_NOT_ALLOWED, "method not allowed: GET a page, POST a fault or an incident\n")
 _CROSS_SITE = (HTTPStatus.FORBIDDEN, "cross-site request refused\n")
@@ -42,7 +47,8 @@ def control_page(runner: IncidentRunner, exporter: str = "") -> Application:
 
     ``GET /`` lists the agents, with buttons for faults and incidents in a browser; ``GET /incidents`` lists the
     incidents. ``POST /AGENT/FAULT`` injects a fault, such as ``/s1.global/kill``. ``POST /incidents/NAME`` runs an
-    incident, ``POST /incidents/NAME/N`` only its step N.
+    incident, ``POST /incidents/NAME/N`` only its step N. ``GET /jobs`` lists the jobs of the first region, and
+    ``POST /jobs/FAULT`` breaks or repairs them.
     """
 
     async def respond(scope: Message, _: Receive, send: Send) -> None:
@@ -79,11 +85,19 @@ def _find_action(runner: IncidentRunner, target: str, action_name: str = "", ste
         raise NotFound("not found")
     if target == "incidents":
         return _find_incident_action(runner, action_name, step)
+    if target == "jobs":
+        return _find_job_action(runner, action_name)
     if target not in runner.agents:
         raise NotFound(f"no agent named {target!r}; use one of {', '.join(runner.agents)}")
     if action_name not in FAULTS:
         raise NotFound(f"no fault named {action_name!r}; use one of {', '.join(FAULTS)}")
     return partial(_inject_fault, runner, target, action_name)
+
+
+def _find_job_action(runner: IncidentRunner, name: str) -> Action:
+    if name not in JOB_FAULTS:
+        raise NotFound(f"no fault of jobs named {name!r}; use one of {', '.join(JOB_FAULTS)}")
+    return partial(_inject_job_fault, runner, name)
 
 
 def _find_incident_action(runner: IncidentRunner, name: str, step: str) -> Action:
@@ -99,6 +113,11 @@ async def _inject_fault(runner: IncidentRunner, name: str, action_name: str) -> 
     await inject(runner.server, name, action_name)
     world = runner.server.cluster.world
     return listing.agent_line(world, world.agents[name])
+
+
+async def _inject_job_fault(runner: IncidentRunner, name: str) -> str:
+    inject_job_fault(runner.server.cluster, name)
+    return f"{name}: {JOB_FAULTS[name].effect}\n"
 
 
 async def _run_step(runner: IncidentRunner, name: str, number: int) -> str:
@@ -146,6 +165,7 @@ def _render_html(
         View(
             agents=agents,
             partitioned=frozenset(agent.name for agent in agents if listing.is_partitioned(world, agent)),
+            jobs=listing.job_rows(runner.server.cluster),
             incidents=[(each, missing_requirements(each.requirements, shape)) for each in INCIDENTS.values()],
             progress=runner.progress,
             is_running=runner.is_running,

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 
-from nomad_sim.model import jobs
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent, Server, State
 from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.jobs.catalogue import CRASHES, SUBMITTED, TOO_BIG
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError, PortInUse
 from nomad_sim.versions import VERSIONS
@@ -127,21 +128,24 @@ FAULTS: Mapping[str, Fault] = {
         client_only=True,
     ),
     "run-big-job": Fault(
-        _operation(lambda cluster, name: cluster.run_job(name, jobs.TOO_BIG)),
+        _operation(lambda cluster, name: cluster.jobs_of(name).run(TOO_BIG)),
         "submit a job that needs more CPU than any client has",
         "purge-jobs",
         _RUNNING,
         server_only=True,
     ),
     "run-crashing-job": Fault(
-        _operation(lambda cluster, name: cluster.run_job(name, jobs.CRASHES)),
+        _operation(lambda cluster, name: cluster.jobs_of(name).run(CRASHES)),
         "submit a job whose tasks crash at each start",
         "purge-jobs",
         _RUNNING,
         server_only=True,
     ),
     "purge-jobs": Fault(
-        _operation(Cluster.purge_jobs), "stop and purge the submitted jobs", states=_RUNNING, server_only=True
+        _operation(lambda cluster, name: cluster.jobs_of(name).purge(*(spec.key for spec in SUBMITTED))),
+        "stop and purge the submitted jobs",
+        states=_RUNNING,
+        server_only=True,
     ),
     "expire-certificate": Fault(
         ClusterServer.expire_certificate,
@@ -226,6 +230,14 @@ def inject_cluster_fault(server: ClusterServer, fault_name: str) -> None:
         CLUSTER_FAULTS[fault_name](server)
     except LookupError:
         raise ConflictError(f"{fault_name} requires ACLs (--acl)") from None
+
+
+def inject_job_fault(cluster: Cluster, fault_name: str) -> None:
+    """Apply a fault to the jobs of the first region. Raises ConflictError without a leader, or without the job."""
+    try:
+        JOB_FAULTS[fault_name].apply(cluster.jobs_of_first_region())
+    except LookupError as error:
+        raise ConflictError(str(error.args[0])) from None
 
 
 def _conflict(agent: Agent, fault_name: str) -> str:

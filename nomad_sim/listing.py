@@ -3,24 +3,41 @@
 from __future__ import annotations
 
 from textwrap import fill
+from typing import NamedTuple
 
 from nomad_sim.faults import FAULTS, server_problems
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.describe import describe_actions, describe_roles
 from nomad_sim.incidents.runner import IncidentRunner
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
+from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.jobs.specs import Key
+from nomad_sim.model.jobs.state import RUNNING, Job
 from nomad_sim.model.world import World
 
 _FAULT_NAMES = fill(f"Faults: {', '.join(FAULTS)}", 100, subsequent_indent=" " * 8, break_on_hyphens=False)
 
+_NO_JOBS = "no jobs: they are registered when the first client is ready\n"
+
 _USAGE = f"""
 POST /AGENT/FAULT           inject a fault
+GET  /jobs                  list the jobs and their faults
+POST /jobs/FAULT            break or repair a job
 GET  /incidents             list the incidents, and the progress of the last one
 POST /incidents/NAME        run an incident
 POST /incidents/NAME/STEP   run one step of an incident, from 1
 
 {_FAULT_NAMES}
 """
+
+
+class JobRow(NamedTuple):
+    """A job, its kind and what Nomad knows of its state, for people."""
+
+    key: Key
+    kind: str
+    state: str
 
 
 def list_agents(runner: IncidentRunner) -> str:
@@ -34,6 +51,39 @@ def agent_line(world: World, agent: Agent) -> str:
     partitioned = ["partitioned"] if is_partitioned(world, agent) else []
     state = ", ".join((agent.state.value, *partitioned, *problems(agent)))
     return f"{agent.name:12} {role(agent):10} {state:10} {agent.setup.url}\n"
+
+
+def list_jobs(runner: IncidentRunner) -> str:
+    """Return a line for each job of the first region, and one for each fault of jobs."""
+    jobs = "".join(f"{row.key!s:22} {row.kind:14} {row.state}\n" for row in job_rows(runner.server.cluster))
+    faults = "".join(f"POST /jobs/{name:18} {fault.effect}\n" for name, fault in JOB_FAULTS.items())
+    return f"{jobs or _NO_JOBS}\n{faults}"
+
+
+def job_rows(cluster: Cluster) -> list[JobRow]:
+    """Return the jobs of the first region, sorted, without the runs of other jobs."""
+    jobs = sorted(cluster.jobs_of_first_region().store.by_key.items())
+    return [JobRow(key, _kind(job), _job_state(job)) for key, job in jobs if not job.spec.parent_id]
+
+
+def _kind(job: Job) -> str:
+    if job.spec.schedule:
+        return "periodic"
+    return "parameterized" if job.spec.is_parameterized else job.spec.type
+
+
+def _job_state(job: Job) -> str:
+    """Return Nomad's status of a job, with its active runs or allocations and its deployment."""
+    parts = ["stopped" if job.spec.is_stopped else job.status]
+    if job.spec.is_template:
+        parts.append(f"active runs: {job.runs.get(RUNNING, 0)}")
+    else:
+        parts.append(f"running allocations: {sum(each.status == RUNNING for each in job.allocations)}")
+    if job.queued:
+        parts.append(f"queued: {len(job.queued)}")
+    if job.deployment:
+        parts.append(f"deployment: {job.deployment.status}")
+    return ", ".join(parts)
 
 
 def list_incidents(runner: IncidentRunner) -> str:

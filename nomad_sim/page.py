@@ -1,4 +1,4 @@
-"""The control page in a browser: the agents with buttons for faults, and the incidents with their steps."""
+"""The control page in a browser: agents and jobs with buttons for faults, and incidents with their steps."""
 
 from __future__ import annotations
 
@@ -9,14 +9,16 @@ from dataclasses import dataclass
 from functools import cache
 from importlib.resources import files
 from typing import TYPE_CHECKING
+from urllib.parse import urlencode
 
 from nomad_sim.faults import FAULTS, available_faults
 from nomad_sim.incidents.describe import describe_actions
 from nomad_sim.incidents.observer import Observation
 from nomad_sim.incidents.runner import Progress
 from nomad_sim.incidents.scenario import Incident
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.layout import exporter_name
-from nomad_sim.listing import problems, role
+from nomad_sim.listing import JobRow, problems, role
 from nomad_sim.model.agents import Agent
 
 if TYPE_CHECKING:
@@ -37,6 +39,7 @@ class View:
 
     agents: Sequence[Agent]
     partitioned: frozenset[str] = frozenset()
+    jobs: Sequence[JobRow] = ()
     incidents: Sequence[tuple[Incident, str]] = ()
     progress: Progress | None = None
     is_running: bool = False
@@ -57,6 +60,10 @@ class View:
         }
         return [name for name in available_faults(agent) if name not in needless]
 
+    def job_query(self, job: JobRow) -> str:
+        """Return the query with which the exporter's probe selects a job of the first region."""
+        return urlencode({"cluster": self.agents[0].setup.region, "namespace": job.key.namespace, "job": job.key.id})
+
     def exporter_name(self, agent: Agent) -> str:
         """Return the exporter's name of an agent."""
         return exporter_name(agent.setup, len({each.setup.region for each in self.agents}) > 1)
@@ -71,6 +78,7 @@ def render_page(view: View) -> tuple[str, Mapping[str, str]]:
         query="" if view.has_refresh else NO_REFRESH,
         no_refresh=NO_REFRESH,
         faults={name: fault for name, fault in FAULTS.items() if name in available},
+        job_faults=JOB_FAULTS,
         role=role,
         problems=problems,
         actions=list(describe_actions(view.progress.step, view.progress.role_map)) if view.progress else (),

@@ -56,6 +56,16 @@ class Version:
     """Whether lists can be requested in pages; otherwise, the parameters are ignored."""
     allocations_move_nodes_index: bool = True
     """Whether each update of an allocation moves the index of the list of nodes, as it does since Nomad 1.5."""
+    lists_job_meta: bool = True
+    """Whether the list of jobs has their ``meta`` on request, as it does since Nomad 1.4.3."""
+    disconnects: bool = True
+    """Whether summaries count the allocations on disconnected clients, as they do since Nomad 1.3."""
+    several_crons: bool = True
+    """Whether a periodic job has a list of cron expressions, as it does since Nomad 1.6.2."""
+    deployment_times: bool = True
+    """Whether deployments have the times of their creation and their last change, as they do since Nomad 1.9.2."""
+    unplaced_job_is_running: bool = True
+    """Whether a job that has never found a node has the status ``running``, instead of ``pending``."""
     autopilot_leader: bool = True
     """Whether autopilot health has the leader and the voters."""
     unhealthy_has_content_type: bool = False
@@ -74,6 +84,7 @@ _V1_10 = replace(
     log_store=False,
     join_failure="Failed to join",
     join_warning=False,
+    unplaced_job_is_running=False,
 )
 _V1_6 = replace(
     _V1_10,
@@ -86,6 +97,7 @@ _V1_6 = replace(
     errors_have_content_type=False,
     stale_error_has_body=True,
     autopilot_leader=False,
+    deployment_times=False,
 )
 _V1_2 = replace(
     _V1_6,
@@ -105,6 +117,9 @@ _V1_2 = replace(
     node_pools=False,
     pages=False,
     allocations_move_nodes_index=False,
+    lists_job_meta=False,
+    disconnects=False,
+    several_crons=False,
     unhealthy_has_content_type=True,
     compresses_empty=False,
 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from nomad_sim.api.forwarding import connection_refused
@@ -14,9 +14,18 @@ from nomad_sim.model.world import World
 
 AGENT_READ, AGENT_WRITE, NODE_READ, OPERATOR_READ = "agent:read", "agent:write", "node:read", "operator:read"
 
-MANAGEMENT = frozenset({AGENT_READ, AGENT_WRITE, NODE_READ, OPERATOR_READ})
-MONITORING = frozenset({AGENT_READ, NODE_READ})
-"""The capabilities that the exporter needs."""
+LIST_JOBS, READ_JOB_SCALING, READ_JOB = "list-jobs", "read-job-scaling", "read-job"
+"""Capabilities in all namespaces; ``in_namespace`` limits them to one."""
+
+ALL_NAMESPACES = "*"
+
+AGENT_MONITORING = frozenset({AGENT_READ, NODE_READ})
+"""The capabilities that the exporter needs for agents and nodes."""
+MONITORING = AGENT_MONITORING | {LIST_JOBS, READ_JOB_SCALING}
+"""The capabilities of the exporter's token."""
+JOB_READING = frozenset({LIST_JOBS, READ_JOB_SCALING, READ_JOB})
+"""The capabilities of the exporter's second token, with which it reads jobs."""
+MANAGEMENT = MONITORING | JOB_READING | {AGENT_WRITE, OPERATOR_READ}
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -93,6 +102,32 @@ def check_token(
 ) -> ApiResponse | None:
     """Return the error with which a server denies the request; None if the request is allowed."""
     return _denial(acl.capabilities(request.token), agent, request, required, denials)
+
+
+def in_namespace(namespace: str, capabilities: Capabilities) -> Capabilities:
+    """Return capabilities that hold in only one namespace."""
+    return frozenset(f"{namespace}/{capability}" for capability in capabilities)
+
+
+def grants(held: Capabilities, namespace: str, sufficient: Collection[str]) -> Capabilities:
+    """Return those of the ``held`` capabilities that suffice in a namespace; for ``*``, those that suffice in any."""
+
+    def suffices(entry: str) -> bool:
+        limit, _, capability = entry.rpartition("/")
+        return capability in sufficient and (not limit or namespace in (limit, ALL_NAMESPACES))
+
+    return frozenset(filter(suffices, held))
+
+
+def check_namespace_token(
+    acl: Acl, world: World, agent: Agent, request: ApiRequest, namespace: str, sufficient: Sequence[str]
+) -> ApiResponse | Pending | None:
+    """Return the error with which the servers deny a request about a namespace; None if the request is allowed."""
+    held = acl.capabilities(request.token) or frozenset()
+    required = min(grants(held, namespace, sufficient), default=sufficient[0])
+    if agent.server:
+        return check_token(acl, agent, request, required, RPC_DENIALS)
+    return check_token_on_client(acl, world, agent, request, required, is_forwarded=True)
 
 
 def check_token_on_client(

@@ -8,7 +8,9 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any
 
-_TOKEN = re.compile(r'"[^"]*"|`[^`]*`|[=!]=|[\w.]+|\S')
+_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[\w.]+|\S')
+
+_ESCAPE = re.compile(rb'\\(?:x([0-9a-fA-F]{2})|(["\\]))')
 
 _OPERATORS: Mapping[str, Callable[[str, str], object]] = {
     "==": operator.eq,
@@ -41,7 +43,7 @@ def matches(expression: str, item: Mapping[str, Any]) -> bool:
             return inner
         value, is_negated = item[tokens.popleft()], take("not")
         text = str(value).lower() if isinstance(value, bool) else str(value)
-        return bool(_OPERATORS[tokens.popleft()](text, tokens.popleft().strip('"`'))) != is_negated
+        return bool(_OPERATORS[tokens.popleft()](text, _unquote(tokens.popleft()))) != is_negated
 
     try:
         result = either()
@@ -50,3 +52,11 @@ def matches(expression: str, item: Mapping[str, Any]) -> bool:
     if [*tokens] != [""]:
         raise ValueError("unexpected end")
     return result
+
+
+def _unquote(token: str) -> str:
+    """Return the value of a token. In double quotes, a backslash escapes a quote, a backslash or a byte in hex."""
+    if not token.startswith('"'):
+        return token.strip("`")
+    unescaped = _ESCAPE.sub(lambda found: found[2] or bytes.fromhex(found[1].decode()), token[1:-1].encode())
+    return unescaped.decode(errors="replace")

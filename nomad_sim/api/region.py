@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_sim import go
 from nomad_sim.api.filters import matches
-from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader
+from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader, route_to_server
 from nomad_sim.api.http import JSON, ApiRequest, ApiResponse, Pending, error_response, json_response
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.autopilot import ServerStats, is_healthy, member_of
@@ -35,7 +35,7 @@ def status_leader(world: World, agent: Agent, request: ApiRequest) -> ApiRespons
     """Return the RPC address of the leader; an empty string if the server knows none."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     leader = world.leader_of(target.name)
     return json_response(leader.setup.rpc_address if leader else "", request)
 
@@ -44,15 +44,24 @@ def status_peers(world: World, agent: Agent, request: ApiRequest) -> ApiResponse
     """Return the addresses of all servers in the raft configuration."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     return json_response([peer.address for peer in world.server(target.name).raft.log.configuration.peers], request)
+
+
+def list_regions(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
+    """Return the regions in which a server knows an alive member, sorted."""
+    target = route_to_server(world, agent, replace(request, parameters={}))  # Nomad ignores ``region``.
+    if not isinstance(target, Agent):
+        return error_reply(agent, target)
+    gossip = world.server(target.name).gossip
+    return json_response([region for region in sorted(world.nodes) if gossip.alive(region)], request)
 
 
 def raft_configuration(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
     """Return the servers in the raft configuration, as ``nomad operator raft list-peers`` shows them."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     peers = world.server(target.name).raft.log.configuration.peers
     return json_response({"Index": 0, "Servers": [_raft_server(world, target, peer) for peer in peers]}, request)
 
@@ -74,7 +83,7 @@ def list_nodes(world: World, agent: Agent, request: ApiRequest) -> ApiResponse |
     """Return the nodes of the region that match ``prefix`` and ``filter``; with ``per_page``, one page of them."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     nodes = world.nodes[target.setup.region]
     selected = [nodes[id_] for id_ in sorted(nodes) if id_.startswith(request.first("prefix"))]
     if target.setup.version.pages and (expression := request.first("filter")):
@@ -86,7 +95,7 @@ def list_nodes(world: World, agent: Agent, request: ApiRequest) -> ApiResponse |
     response = json_response([_node_stub(node) for node in page], request)
     token = {"X-Nomad-Nexttoken": following[0].setup.id} if following else {}
     index = _index_of_list(nodes.values(), target.setup.version)
-    return replace(response, headers={**_query_headers(world, target, index), **token})
+    return replace(response, headers={**query_headers(world, target, index), **token})
 
 
 def _index_of_list(nodes: Collection[Node], version: Version) -> int:
@@ -109,14 +118,15 @@ def read_node(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | 
     """Return the client node whose ID follows ``NODE_PREFIX`` in the path."""
     target = route_to(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     node = world.nodes[target.setup.region].get(request.path.removeprefix(NODE_PREFIX))
     if node is None:
         return error_response(agent.setup.version, 404, "node not found")
-    return replace(json_response(_node(node), request), headers=_query_headers(world, target, node.modify_index))
+    return replace(json_response(_node(node), request), headers=query_headers(world, target, node.modify_index))
 
 
-def _query_headers(world: World, server: Agent, index: int) -> dict[str, str]:
+def query_headers(world: World, server: Agent, index: int) -> dict[str, str]:
+    """Return the headers with which a server answers a query of its state store."""
     raft = world.server(server.name).raft
     since = 0.0 if raft.state == LEADER or raft.last_contact is None else world.now - raft.last_contact
     return {
@@ -130,7 +140,7 @@ def autopilot_health(world: World, agent: Agent, request: ApiRequest) -> ApiResp
     """Return the health of each server according to the leader; the status is 429 unless all are healthy."""
     target = route_to_leader(world, agent, request)
     if not isinstance(target, Agent):
-        return _error_reply(agent, target)
+        return error_reply(agent, target)
     if min(server.setup.version.raft_protocol for server in world.servers()) < AUTOPILOT_RAFT_PROTOCOL:
         return error_response(agent.setup.version, 500, _OLD_RAFT_PROTOCOL)
     peers = world.server(target.name).raft.log.configuration.peers
@@ -147,7 +157,8 @@ def autopilot_health(world: World, agent: Agent, request: ApiRequest) -> ApiResp
     return ApiResponse(429, response.body, JSON if agent.setup.version.unhealthy_has_content_type else None)
 
 
-def _error_reply(agent: Agent, target: RpcError | Pending) -> ApiResponse | Pending:
+def error_reply(agent: Agent, target: RpcError | Pending) -> ApiResponse | Pending:
+    """Return the reply to a request that has not reached a server."""
     return target if isinstance(target, Pending) else error_response(agent.setup.version, 500, target.text)
 
 

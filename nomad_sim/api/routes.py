@@ -22,6 +22,7 @@ from nomad_sim.api.acl import (
 from nomad_sim.api.config import agent_config
 from nomad_sim.api.forwarding import RpcError, route_to_server
 from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, Reply, error_response, json_response
+from nomad_sim.api.jobs import endpoints as jobs
 from nomad_sim.api.members import members, self_member
 from nomad_sim.api.statistics import stats
 from nomad_sim.model.agents import Agent, State
@@ -104,6 +105,11 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/status/leader": (Route(_with_world(region.status_leader)),),
     "/v1/status/peers": (Route(_with_world(region.status_peers)),),
     "/v1/nodes": (Route(_with_world(region.list_nodes), capability=NODE_READ),),
+    "/v1/regions": (Route(_with_world(region.list_regions)),),
+    "/v1/jobs": (Route(_with_acl(jobs.list_jobs)),),
+    "/v1/allocations": (Route(_with_acl(jobs.list_allocations)),),
+    "/v1/deployments": (Route(_with_acl(jobs.list_deployments)),),
+    "/v1/evaluations": (Route(_with_acl(jobs.list_evaluations)),),
     "/v1/operator/autopilot/health": (Route(_with_world(region.autopilot_health), capability=OPERATOR_READ),),
     "/v1/operator/raft/configuration": (Route(_with_world(region.raft_configuration), capability=OPERATOR_READ),),
     "/v1/metrics": (Route(_with_world(telemetry.metrics)),),
@@ -111,6 +117,7 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
 
 ROUTES_BY_PREFIX: Mapping[str, tuple[Route, ...]] = {
     region.NODE_PREFIX: (Route(_with_world(region.read_node), capability=NODE_READ),),
+    jobs.JOB_PREFIX: (Route(_with_acl(jobs.read_job)),),
     pprof.PREFIX: (Route(_with_acl(pprof.pprof), ANY),),
 }
 

@@ -7,12 +7,13 @@ from uuid import UUID, uuid5
 
 from nomad_sim.api.http import ApiRequest, ApiResponse, error_response
 from nomad_sim.model.agents import Agent
-from nomad_sim.model.jobs import STARTS, TOO_BIG, Job
+from nomad_sim.model.jobs.state import COMPLETE, FAILED, PENDING, RUNNING, Job
+from nomad_sim.model.jobs.tasks import restarts
 from nomad_sim.model.nodes import DOWN, READY
 from nomad_sim.model.world import World
 
-SERVICE = "web"
-"""The job of the allocations that the leader starts and stops by itself."""
+LOAD = "load"
+"""The job of the allocations that the leader starts and stops by itself. Only the telemetry has this job."""
 
 STATUSES = ("queued", "starting", "running", "complete", "failed", "lost", "unknown")
 
@@ -44,38 +45,44 @@ def _lines(prefix: str, values: Mapping[str, float], **labels: str) -> list[str]
 def _server(world: World, agent: Agent) -> Iterator[str]:
     """Yield the lines of a server; only the leader knows jobs and nodes."""
     region, is_leader = agent.setup.region, world.server(agent.name).is_leader
-    jobs = [job for job in world.jobs if is_leader and job.region == region and job.purged > world.now]
+    jobs = _jobs(world, region) if is_leader else []
     nodes = world.nodes[region].values() if is_leader else ()
     queues = {
         "heartbeat_active": sum(node.status == READY for node in nodes),
-        "blocked_evals_total_blocked": sum(not job.node for job in jobs),
+        "blocked_evals_total_blocked": sum(bool(job.queued) for job in jobs),
         "broker_total_ready": 0,
         "broker_total_waiting": 0,
     }
     yield from _lines("nomad", queues)
     if is_leader:
         running, lost = (sum(node.allocations for node in nodes if node.status == each) for each in (READY, DOWN))
-        yield from _lines("nomad_job_status", {"running": 1 + len(jobs)})
-        yield from _summary(SERVICE, "main", running=running, lost=lost)
-        yield from _summary("report", "main", complete=1)
+        yield from _lines("nomad_job_status", {"running": 1 + sum(job.status == RUNNING for job in jobs)})
+        yield from _summary(LOAD, "default", "main", running=running, lost=lost)
     for job in jobs:
-        yield from _submitted(world, job)
+        yield from _job(job)
 
 
-def _submitted(world: World, job: Job) -> Iterator[str]:
-    if job.node:
-        failed = job.crashes(world.now, world.timing.restart_delay) // STARTS
-        yield from _summary(job.name, "replaced", starting=1, failed=failed)
-        yield from _summary(job.name, "restarted", starting=1)
-    else:
-        lacking = {"cpu": 2 * NODE_CPU if job.name == TOO_BIG else 0, "memory": 0}
-        yield from _summary(job.name, "main", queued=1)
-        yield from _lines("nomad_blocked_evals_job", lacking, job=job.name, namespace="default")
+def _jobs(world: World, region: str) -> list[Job]:
+    """Return the jobs that have allocations of their own, without runs."""
+    jobs = world.jobs[region].store.by_key.values()
+    return [job for job in jobs if not job.spec.is_template and not job.spec.parent_id]
 
 
-def _summary(job: str, group: str, **counts: int) -> list[str]:
+def _job(job: Job) -> Iterator[str]:
+    namespace, name = job.spec.key
+    summary = job.summary
+    for group in job.spec.groups:
+        counts = {status: summary[group.name, PENDING if status == "starting" else status] for status in STATUSES}
+        yield from _summary(name, namespace, group.name, **counts)
+    if job.queued:
+        is_too_big = any(group.is_too_big for group in job.spec.groups)
+        lacking = {"cpu": 2 * NODE_CPU if is_too_big else 0, "memory": 0}
+        yield from _lines("nomad_blocked_evals_job", lacking, job=name, namespace=namespace)
+
+
+def _summary(job: str, namespace: str, group: str, **counts: int) -> list[str]:
     values = dict.fromkeys(STATUSES, 0) | counts
-    return _lines("nomad_job_summary", values, job=job, namespace="default", task_group=group)
+    return _lines("nomad_job_summary", values, job=job, namespace=namespace, task_group=group)
 
 
 # Clients.
@@ -90,11 +97,12 @@ def _machine(world: World, agent: Agent, running: int) -> Iterator[str]:
         "node_status": READY if node else "initializing",
         "node_scheduling_eligibility": "ineligible" if node and not node.eligible else "eligible",
     }
+    allocations = [allocation for job in _jobs(world, setup.region) for allocation in job.live]
     cpu, memory = running * TASK_CPU, running * TASK_MEMORY
     values = {
         "uptime": round(world.now - agent.started),
         "allocations_running": running,
-        "allocations_pending": 2 * sum(job.node == setup.id and job.purged > world.now for job in world.jobs),
+        "allocations_pending": sum(each.status == PENDING and each.node_id == setup.id for each in allocations),
         "allocated_cpu": cpu,
         "unallocated_cpu": NODE_CPU - cpu,
         "allocated_memory": memory,
@@ -108,22 +116,29 @@ def _machine(world: World, agent: Agent, running: int) -> Iterator[str]:
 
 
 def _tasks(world: World, agent: Agent, running: int) -> Iterator[str]:
-    def task(job: str, group: str, key: object, **values: int) -> list[str]:
-        labels = {"job": job, "namespace": "default", "task_group": group, "task": "task"}
-        allocation = uuid5(UUID(int=0), f"{agent.setup.id} {job} {group} {key}")
-        # A counter exists only after its first increase.
-        present = {name: value for name, value in values.items() if value}
-        return _lines("client_allocs", present, alloc_id=str(allocation), **labels)
-
     # Each task uses half of what it has asked for.
     cpu = {"cpu_allocated": TASK_CPU, "cpu_total_ticks": TASK_CPU // 2}
     memory = {"memory_allocated": TASK_MEMORY * MIB, "memory_rss": TASK_MEMORY * MIB // 2}
     for number in range(running):
-        yield from task(SERVICE, "main", number, **cpu, **memory)
-    for job in world.jobs:
-        if job.node == agent.setup.id and world.now < job.purged + world.timing.metric_expiry:
-            crashes, complete = job.crashes(world.now, world.timing.restart_delay), int(job.purged <= world.now)
-            failed, restarts = divmod(crashes, STARTS)
-            yield from task(job.name, "restarted", job.submitted, restart=crashes, complete=complete)
-            yield from task(job.name, "replaced", (job.submitted, failed), restart=restarts, complete=complete)
-            yield from task(job.name, "replaced", (job.submitted, failed - 1), failed=min(failed, 1))
+        id_ = str(uuid5(UUID(int=0), f"{agent.setup.id} {number}"))
+        yield from _task(LOAD, "default", "main", id_, **cpu, **memory)
+    for job in (*_jobs(world, agent.setup.region), *world.jobs[agent.setup.region].purged):
+        yield from _counters(world, agent, job)
+
+
+def _counters(world: World, agent: Agent, job: Job) -> Iterator[str]:
+    """Yield the counters of a job's allocations on a client, until they expire; a failure ends the restarts."""
+    namespace, name = job.spec.key
+    for each in job.allocations:
+        is_expired = not each.is_live and world.now >= each.changed + world.timing.metric_expiry
+        if each.node_id == agent.setup.id and not is_expired:
+            ends = {status: int(each.status == status) for status in (COMPLETE, FAILED)}
+            count = 0 if each.status == FAILED else restarts(each, world.now, world.timing)
+            yield from _task(name, namespace, each.group, each.id, restart=count, **ends)
+
+
+def _task(job: str, namespace: str, group: str, allocation_id: str, **values: int) -> list[str]:
+    labels = {"job": job, "namespace": namespace, "task_group": group, "task": "task"}
+    # A counter exists only after its first increase.
+    present = {name: value for name, value in values.items() if value}
+    return _lines("client_allocs", present, alloc_id=allocation_id, **labels)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from nomad_sim.model import agents, gossip, gossip_loop, heartbeats, operations, raft_loop
+from nomad_sim.model import agents, gossip, gossip_loop, heartbeats, job_loop, operations, raft_loop
 from nomad_sim.model.agent_log import AgentLog
 from nomad_sim.model.agents import Agent, State
+from nomad_sim.model.job_operations import JobOperator
+from nomad_sim.model.jobs.store import RegionJobs
 from nomad_sim.model.state_machine import HUNG, OVERLOADED
 from nomad_sim.model.timing import Timing
 from nomad_sim.model.world import World
@@ -26,6 +28,7 @@ class Cluster:
             self.add(setup)
         gossip_loop.start(self.world)
         heartbeats.start(self.world)
+        job_loop.start(self.world)
 
     def advance(self, now: float) -> None:
         """Advance the clock to ``now`` and run every event that is due by then."""
@@ -105,13 +108,13 @@ class Cluster:
         """Let the scheduler place allocations on a client or not. Raises LookupError as ``drain`` does."""
         operations.set_eligibility(self.world, self.world.agents[name], eligible)
 
-    def run_job(self, name: str, job: str) -> None:
-        """Submit one of the ``jobs`` in the region of an agent. Raises LookupError without a leader."""
-        operations.run_job(self.world, self.world.agents[name].setup.region, job)
+    def jobs_of(self, name: str) -> JobOperator:
+        """Return what changes the jobs in the region of an agent."""
+        return JobOperator(self.world, self.world.agents[name].setup.region)
 
-    def purge_jobs(self, name: str) -> None:
-        """Stop and purge the submitted jobs in the region of an agent. Raises LookupError without a leader."""
-        operations.purge_jobs(self.world, self.world.agents[name].setup.region)
+    def jobs_of_first_region(self) -> JobOperator:
+        """Return what changes the jobs in the region of the first agent."""
+        return self.jobs_of(next(iter(self.world.agents)))
 
     def leave(self, name: str) -> None:
         """Let a server leave gracefully; its process ends after the leave delay."""
@@ -168,6 +171,7 @@ class Cluster:
         world = self.world
         world.logs.setdefault(agent.name, AgentLog(LOG_LINES))
         world.nodes = {agent.setup.region: {}, **world.nodes}
+        world.jobs = {agent.setup.region: RegionJobs(), **world.jobs}
         world.put(agent)
         self._schedule(agent)
         if agent.server:

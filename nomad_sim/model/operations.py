@@ -1,44 +1,25 @@
-"""What an operator does through the leader: change the eligibility of nodes, drain them, and run jobs."""
+"""What an operator does through the leader: change the eligibility of nodes, and drain them."""
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from nomad_sim.model import heartbeats, nodes, raft_loop
 from nomad_sim.model.agents import Agent
-from nomad_sim.model.jobs import TOO_BIG, Job
 from nomad_sim.model.world import World
 
 
 def set_eligibility(world: World, client: Agent, eligible: bool) -> None:
     """Let the scheduler use a client or not; ends a drain. Raises LookupError without a leader or a registration."""
     region, id_ = _find_node(world, client)
-    index = raft_loop.propose(world, _find_leader(world, region))
+    index = raft_loop.propose(world, find_leader(world, region))
     world.put_nodes(region, nodes.set_eligibility(world.nodes[region], id_, eligible, index))
 
 
 def drain(world: World, client: Agent) -> None:
     """Start to move all allocations away from a client. Raises LookupError as ``set_eligibility`` does."""
     region, id_ = _find_node(world, client)
-    index = raft_loop.propose(world, _find_leader(world, region))
+    index = raft_loop.propose(world, find_leader(world, region))
     world.put_nodes(region, nodes.start_drain(world.nodes[region], id_, index, world.now))
     world.schedule(world.now + world.timing.drain_duration, lambda: _finish(world, region, id_))
-
-
-def run_job(world: World, region: str, name: str) -> None:
-    """Submit a job, unless it is there already. Raises LookupError without a leader."""
-    raft_loop.propose(world, _find_leader(world, region), 2)
-    if not any((job.name, job.region) == (name, region) and job.purged > world.now for job in world.jobs):
-        eligible = (id_ for id_, node in world.nodes[region].items() if node.is_schedulable)
-        world.jobs += (Job(name, region, "" if name == TOO_BIG else next(eligible, ""), world.now),)
-
-
-def purge_jobs(world: World, region: str) -> None:
-    """Stop and purge the submitted jobs of a region. Raises LookupError without a leader."""
-    raft_loop.propose(world, _find_leader(world, region), 2)
-    world.jobs = tuple(
-        replace(job, purged=min(job.purged, world.now)) if job.region == region else job for job in world.jobs
-    )
 
 
 def _finish(world: World, region: str, id_: str) -> None:
@@ -47,7 +28,7 @@ def _finish(world: World, region: str, id_: str) -> None:
     if not node.is_draining:
         return
     try:
-        index = raft_loop.propose(world, _find_leader(world, region), 2)
+        index = raft_loop.propose(world, find_leader(world, region), 2)
     except LookupError:
         world.schedule(world.now + world.timing.drain_duration, lambda: _finish(world, region, id_))
         return
@@ -63,7 +44,8 @@ def _find_node(world: World, client: Agent) -> tuple[str, str]:
     return region, id_
 
 
-def _find_leader(world: World, region: str) -> str:
+def find_leader(world: World, region: str) -> str:
+    """Return the name of the leader of a region. Raises LookupError if there is none."""
     servers = (name for name in world.running() if world.agents[name].setup.region == region)
     leader = next((name for name in servers if world.server(name).is_leader), None)
     if leader is None:

@@ -53,6 +53,24 @@ class Timing:
     """Time until all allocations have left a node that is drained."""
     restart_delay: float = 5.0
     """Time between two starts of a task that crashes, as its job sets it."""
+    scheduler_interval: float = 1.0
+    """Interval between two rounds of the model's scheduler. Nomad's own scheduler reacts to events."""
+    task_start: float = 1.0
+    """Time from the placement of an allocation until its task runs."""
+    batch_duration: float = 2.0
+    """Time that the task of a batch job runs."""
+    min_healthy_time: float = 10.0
+    """Time that a task runs until its allocation is healthy."""
+    healthy_deadline: float = 30.0
+    """Time until an allocation whose check fails is unhealthy, as the jobs set it."""
+    progress_deadline: float = 60.0
+    """Time without a new healthy allocation until a deployment fails, as the jobs set it."""
+    reschedule_delay: float = 30.0
+    """Time until a failed allocation is replaced, as the jobs set it."""
+    gc_interval: float = 300.0
+    """Interval between two garbage collections."""
+    gc_threshold: float = 3600.0
+    """Time that ended jobs, allocations and deployments are kept, as the servers set it."""
     metric_expiry: float = 60.0
     """Time that the telemetry keeps a series after its last update."""
     link_downtime: float = 4.0

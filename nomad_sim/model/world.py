@@ -12,7 +12,7 @@ from nomad_sim.model.agent_log import AgentLog, LogLine
 from nomad_sim.model.agents import Agent, Server, State
 from nomad_sim.model.event_queue import EventQueue
 from nomad_sim.model.gossip import Gossip
-from nomad_sim.model.jobs import Job
+from nomad_sim.model.jobs.store import RegionJobs
 from nomad_sim.model.messages import LogMessage
 from nomad_sim.model.network import Partitions, Reach
 from nomad_sim.model.nodes import Nodes
@@ -24,7 +24,7 @@ class World:
     """The mutable state of the model; everything in it is an immutable value.
 
     Agents are keyed by name: a server's member name (``s1.global``), or the name of a client (``c1``). ``now`` is Unix
-    time. All servers of a region share one state store (``nodes``); Raft replicates only its indexes.
+    time. All servers of a region share one state store (``nodes`` and ``jobs``); Raft replicates only indexes.
     """
 
     def __init__(self, timing: Timing, seed: int, now: float) -> None:
@@ -37,7 +37,7 @@ class World:
         self.partitions: Partitions = frozenset()
         self.unstable_links: frozenset[str] = frozenset()
         self.nodes: Mapping[str, Nodes] = {}
-        self.jobs: tuple[Job, ...] = ()
+        self.jobs: Mapping[str, RegionJobs] = {}
         self.logs: dict[str, AgentLog] = {}
 
     def schedule(self, time: float, callback: Callable[[], None]) -> None:
@@ -65,6 +65,10 @@ class World:
     def put_nodes(self, region: str, nodes: Nodes) -> None:
         """Replace the nodes of a region."""
         self.nodes = {**self.nodes, region: nodes}
+
+    def put_jobs(self, region: str, jobs: RegionJobs) -> None:
+        """Replace the jobs of a region."""
+        self.jobs = {**self.jobs, region: jobs}
 
     def server(self, name: str) -> Server:
         """Return the server part of an agent. Raise LookupError if the agent is not a server."""

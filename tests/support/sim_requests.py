@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from typing import Any
-from urllib.parse import parse_qs
+from urllib.parse import parse_qs, unquote
 
 from nomad_sim.api.acl import AGENT_READ, MANAGEMENT, MONITORING, Acl
 from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, Reply
@@ -26,7 +26,7 @@ def api_request(cluster: Cluster, line: str, token: str = "") -> ApiRequest:
     method, target = line.split(" ", 1)
     path, _, query = target.partition("?")
     parameters = parse_qs(query, keep_blank_values=True)
-    return ApiRequest(method, path, parameters, token, cluster.world.now, cluster.world.rng.random())
+    return ApiRequest(method, unquote(path), parameters, token, cluster.world.now, cluster.world.rng.random())
 
 
 def send(api: NomadApi, name: str, line: str, token: str = "") -> Reply:

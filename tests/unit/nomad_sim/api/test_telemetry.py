@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_sim.api.routes import NomadApi
-from nomad_sim.model.jobs import CRASHES, TOO_BIG
+from nomad_sim.model.jobs.catalogue import CRASHES, TOO_BIG
 from tests.support.clusters import client_setups, elected_cluster, followers, leader, pass_time, server_setups
 from tests.support.sim_requests import respond
 from tests.support.telemetry import NOT_RECORDED, parse, recorded_labels
@@ -17,7 +17,7 @@ def cluster():
     found = elected_cluster(*(replace(each, prometheus_metrics=True) for each in servers + client_setups(1, servers)))
     pass_time(found, 30)
     for job in (TOO_BIG, CRASHES):
-        found.run_job("c1", job)
+        found.jobs_of("c1").run(job)
     pass_time(found, 36)
     return found
 
@@ -39,8 +39,8 @@ def test_names_and_labels_are_those_of_real_agents(cluster):
 
 
 def test_only_the_leader_has_the_summary(cluster):
-    assert values(cluster, leader(cluster), "summary_queued", job=TOO_BIG) == [1]
-    assert values(cluster, leader(cluster), "blocked_evals_job_cpu", job=TOO_BIG) == [16000]
+    assert values(cluster, leader(cluster), "summary_queued", job="too-big") == [1]
+    assert values(cluster, leader(cluster), "blocked_evals_job_cpu", job="too-big") == [16000]
     assert values(cluster, followers(cluster)[0], "summary_queued") == []
 
 
@@ -51,23 +51,23 @@ def test_allocation_fails_after_two_restarts(cluster):
 
 
 def test_job_is_there_once(cluster):
-    cluster.run_job("c1", CRASHES)
+    cluster.jobs_of("c1").run(CRASHES)
 
     assert values(cluster, leader(cluster), "summary_failed", task_group="replaced") == [2]
 
 
 def test_counters_of_a_purged_job_stay_for_a_minute(cluster):
-    cluster.purge_jobs("c1")
+    cluster.jobs_of("c1").purge(TOO_BIG.key, CRASHES.key)
     pass_time(cluster, 59)
-    assert values(cluster, leader(cluster), "", job=CRASHES) == []
+    assert values(cluster, leader(cluster), "", job="crashes") == []
     assert values(cluster, "c1", "allocs_complete") == [1, 1]
 
     pass_time(cluster, 2)
-    assert values(cluster, "c1", "", job=CRASHES) == []
+    assert values(cluster, "c1", "", job="crashes") == []
 
 
 def test_job_needs_a_leader(cluster):
     cluster.kill(leader(cluster))
 
     with pytest.raises(LookupError, match="No cluster leader"):
-        cluster.run_job("c1", TOO_BIG)
+        cluster.jobs_of("c1").run(TOO_BIG)

@@ -1,0 +1,1 @@
+"""The endpoints about jobs, their allocations, deployments and evaluations."""

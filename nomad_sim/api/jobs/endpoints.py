@@ -1,0 +1,212 @@
+"""The requests about jobs: their capabilities, the server that answers them, and the parameters of lists."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+
+from nomad_sim.api.acl import (
+    ALL_NAMESPACES,
+    LIST_JOBS,
+    READ_JOB,
+    READ_JOB_SCALING,
+    Acl,
+    check_namespace_token,
+    grants,
+)
+from nomad_sim.api.filters import matches
+from nomad_sim.api.forwarding import route_to
+from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, error_response, json_response, parse_bool
+from nomad_sim.api.jobs import bodies
+from nomad_sim.api.jobs.bodies import Json
+from nomad_sim.api.region import error_reply, query_headers
+from nomad_sim.model.agents import Agent
+from nomad_sim.model.jobs.specs import Key
+from nomad_sim.model.jobs.state import Job
+from nomad_sim.model.jobs.store import JobStore
+from nomad_sim.model.nodes import Nodes
+from nomad_sim.model.world import World
+from nomad_sim.versions import Version
+
+JOB_PREFIX = "/v1/job/"
+
+
+@dataclass(frozen=True, slots=True)
+class Query:
+    """A request that was allowed, on the server that answers it."""
+
+    world: World
+    server: Agent
+    request: ApiRequest
+    namespace: str
+    can_read: Callable[[str], bool]
+    """Whether the token has the capability of the request in a namespace."""
+
+    @property
+    def version(self) -> Version:
+        return self.server.setup.version
+
+    @property
+    def store(self) -> JobStore:
+        return self.world.jobs[self.server.setup.region].store
+
+    @property
+    def nodes(self) -> Nodes:
+        return self.world.nodes[self.server.setup.region]
+
+    def jobs(self) -> list[Job]:
+        """Return the jobs in the requested namespaces, sorted. Those that the token may not read are left out."""
+        keys = (key for key in self.store.by_key if self.namespace in (ALL_NAMESPACES, key.namespace))
+        return [self.store.by_key[key] for key in sorted(keys) if self.can_read(key.namespace)]
+
+    def response(self, body: object, index: int) -> ApiResponse:
+        """Return a body with the headers of a query."""
+        return replace(json_response(body, self.request), headers=query_headers(self.world, self.server, index))
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """An item of a list. Its body is only built if the item is on the page."""
+
+    token: str
+    """The ``next_token`` of the page that begins with the item."""
+    fields: Json
+    """The fields that a filter can test."""
+    body: Callable[[], Json]
+
+
+Answer = Callable[[Query], ApiResponse]
+
+
+def _serve(
+    answer: Answer, capabilities: tuple[str, ...], acl: Acl, world: World, agent: Agent, request: ApiRequest
+) -> ApiResponse | Pending:
+    """Forward a request and answer it, if the token has one of the capabilities in the requested namespace."""
+    namespace = request.first("namespace") or "default"
+    if denied := check_namespace_token(acl, world, agent, request, namespace, capabilities):
+        return denied
+    server = route_to(world, agent, request)
+    if not isinstance(server, Agent):
+        return error_reply(agent, server)
+    held = acl.capabilities(request.token) or frozenset()
+
+    def can_read(name: str) -> bool:
+        return not agent.setup.acl or bool(grants(held, name, capabilities))
+
+    return answer(Query(world, server, request, namespace, can_read))
+
+
+# Lists.
+
+
+def _list_jobs(query: Query) -> ApiResponse:
+    has_meta = parse_bool(query.request.first("meta")) is True
+    items = (
+        Item(
+            ".".join(job.spec.key),
+            bodies.filterable_job(job, query.version),
+            partial(bodies.job_stub, job, query.version, has_meta=has_meta),
+        )
+        for job in query.jobs()
+    )
+    return _page(query, items, query.store.indexes.jobs)
+
+
+def _list_allocations(query: Query) -> ApiResponse:
+    has_task_states = parse_bool(query.request.first("task_states")) is not False
+    found = (
+        bodies.allocation_stub(job, allocation, query.nodes, has_task_states=has_task_states)
+        for job in query.jobs()
+        for allocation in job.allocations
+    )
+    return _page(query, _by_creation(found), query.store.indexes.allocations)
+
+
+def _list_deployments(query: Query) -> ApiResponse:
+    found = (
+        bodies.deployment_body(job, deployment, query.version, query.world.timing)
+        for job in query.jobs()
+        for deployment in job.deployments
+    )
+    return _page(query, _by_creation(found), query.store.indexes.deployments)
+
+
+def _list_evaluations(query: Query) -> ApiResponse:
+    """Return the blocked evaluations; the model has no others."""
+    is_selected = query.request.first("status") in ("", "blocked")
+    found = (bodies.blocked_evaluation(job, query.nodes) for job in query.jobs() if job.queued and is_selected)
+    return _page(query, _by_creation(found), query.store.indexes.evaluations)
+
+
+def _by_creation(found: Iterable[Json]) -> list[Item]:
+    ordered = sorted(found, key=lambda body: (body["CreateIndex"], body["ID"]))
+    return [Item(f"{body['CreateIndex']}.{body['ID']}", body, body.copy) for body in ordered]
+
+
+def _page(query: Query, items: Iterable[Item], index: int) -> ApiResponse:
+    """Return the items that match ``prefix`` and ``filter``; with ``per_page``, one page of them."""
+    request = query.request
+    selected = [item for item in items if item.fields["ID"].startswith(request.first("prefix"))]
+    if not query.version.pages:
+        return query.response([item.body() for item in selected], index)
+    if expression := request.first("filter"):
+        try:
+            selected = [item for item in selected if matches(expression, item.fields)]
+        except ValueError as error:
+            return error_response(query.version, 400, f"failed to read filter expression: {error}")
+    start = next((number for number, item in enumerate(selected) if item.token == request.first("next_token")), 0)
+    size = request.first("per_page")
+    end = start + int(size) if size.isdecimal() and int(size) else len(selected)
+    response = query.response([item.body() for item in selected[start:end]], index)
+    token = {"X-Nomad-Nexttoken": selected[end].token} if end < len(selected) else {}
+    return replace(response, headers={**response.headers, **token})
+
+
+list_jobs = partial(_serve, _list_jobs, (LIST_JOBS,))
+list_allocations = partial(_serve, _list_allocations, (READ_JOB,))
+list_deployments = partial(_serve, _list_deployments, (READ_JOB,))
+list_evaluations = partial(_serve, _list_evaluations, (READ_JOB,))
+
+
+# Single jobs.
+
+
+def _specification(job: Job | None, query: Query) -> ApiResponse:
+    if job is None:
+        return error_response(query.version, 404, "job not found")
+    return query.response(bodies.whole_job(job, query.server.setup.region, query.version), job.modify_index)
+
+
+def _scale(job: Job | None, query: Query) -> ApiResponse:
+    if job is None:
+        return error_response(query.version, 404, "job not found")
+    index = max((job.modify_index, *(each.modify_index for each in job.live if not each.is_canary)))
+    return query.response(bodies.scale_status(job), index)
+
+
+def _allocations(job: Job | None, query: Query) -> ApiResponse:
+    """Return the allocations of a job. For an unknown job, the list is empty."""
+    stub = partial(bodies.allocation_stub, nodes=query.nodes, has_task_states=True)
+    found = [stub(job, allocation) for allocation in job.allocations] if job else []
+    return query.response(found, query.store.indexes.allocations)
+
+
+_BY_SUFFIX: Mapping[str, tuple[Callable[[Job | None, Query], ApiResponse], tuple[str, ...]]] = {
+    "/scale": (_scale, (READ_JOB_SCALING, READ_JOB)),
+    "/allocations": (_allocations, (READ_JOB,)),
+    "": (_specification, (READ_JOB,)),
+}
+"""The answer and the sufficient capabilities, by the end of the path."""
+
+
+def read_job(acl: Acl, world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
+    """Answer a request about the job whose ID follows ``JOB_PREFIX``. The ID may contain slashes."""
+    path = request.path.removeprefix(JOB_PREFIX)
+    suffix = next(suffix for suffix in _BY_SUFFIX if path.endswith(suffix))
+    answer, capabilities = _BY_SUFFIX[suffix]
+
+    def answer_about_job(query: Query) -> ApiResponse:
+        return answer(query.store.by_key.get(Key(query.namespace, path.removesuffix(suffix))), query)
+
+    return _serve(answer_about_job, capabilities, acl, world, agent, request)

@@ -1,0 +1,93 @@
+"""Faults of the standard jobs, and their repair."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from nomad_sim.model.job_operations import JobOperator
+from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, WEB
+from nomad_sim.model.jobs.specs import Behavior, Spec
+
+REPAIR = "repair"
+
+Change = Callable[[JobOperator], None]
+
+
+@dataclass(frozen=True, slots=True)
+class JobFault:
+    """A change to the jobs of a region, which raises LookupError if it is impossible, and a phrase for people."""
+
+    apply: Change
+    effect: str
+
+
+def _run(spec: Spec) -> Change:
+    return lambda operator: operator.run(spec)
+
+
+def _behave(spec: Spec) -> Change:
+    return lambda operator: operator.change_behavior(spec)
+
+
+def _break_one_allocation(spec: Spec) -> Change:
+    def apply(operator: JobOperator) -> None:
+        live = operator.job(spec.key).live
+        if not live:
+            raise LookupError(f"{spec.key} runs nowhere")
+        operator.change_behavior(spec.with_groups(behavior=Behavior.EXITS, only_in_slot=live[-1].slot))
+
+    return apply
+
+
+def _deploy(spec: Spec) -> Change:
+    def apply(operator: JobOperator) -> None:
+        # The version of the job counts all earlier releases, so this release is a new one.
+        operator.run(replace(spec, release=operator.job(spec.key).version + 2))
+
+    return apply
+
+
+def _backup_with(**changes: Any) -> Spec:
+    return replace(BACKUP, schedule=BACKUP.schedule and replace(BACKUP.schedule, **changes))
+
+
+_UNHEALTHY_API = API.with_groups(behavior=Behavior.FAILS_CHECK)
+
+JOB_FAULTS: Mapping[str, JobFault] = {
+    "crash-one": JobFault(_break_one_allocation(WEB), "let one of the three allocations of web fail again and again"),
+    "crash-all": JobFault(
+        _behave(PAYMENTS.with_groups(behavior=Behavior.EXITS)),
+        "let all allocations of payments fail, so that Nomad gives up",
+    ),
+    "scale-to-zero": JobFault(_run(CART.with_groups(count=0)), "scale cart to 0"),
+    "stop": JobFault(_run(replace(CART, is_stopped=True)), "stop cart"),
+    "purge": JobFault(lambda operator: operator.purge(CART.key), "stop and purge cart"),
+    "deploy": JobFault(_deploy(API), "deploy a version of api that works"),
+    "deploy-unhealthy": JobFault(_deploy(_UNHEALTHY_API), "deploy a version of api that fails its health check"),
+    "deploy-and-revert": JobFault(
+        _deploy(replace(_UNHEALTHY_API, has_auto_revert=True)),
+        "deploy a version of api that fails its health check, and is rolled back",
+    ),
+    "deploy-too-big": JobFault(
+        _deploy(API.with_groups(is_too_big=True)), "deploy a version of api that fits on no client, and gets stuck"
+    ),
+    "deploy-canary": JobFault(
+        _deploy(replace(API, has_canary=True)), "deploy a canary of api, which waits for its promotion"
+    ),
+    "promote": JobFault(lambda operator: operator.promote(API.key), "promote the canary of api"),
+    "fail-runs": JobFault(_behave(BACKUP.with_groups(behavior=Behavior.EXITS)), "let the runs of backup fail"),
+    "hang-run": JobFault(
+        _behave(BACKUP.with_groups(behavior=Behavior.HANGS)), "let the next run of backup hang and block all later runs"
+    ),
+    "miss-launches": JobFault(_behave(_backup_with(is_ignored=True)), "let the leader miss the launches of backup"),
+    "disable-schedule": JobFault(_run(_backup_with(is_enabled=False)), "disable the schedule of backup"),
+    "fail-batch": JobFault(_run(MIGRATE.with_groups(behavior=Behavior.EXITS)), "run migrate again, and let it fail"),
+    "fail-on-node": JobFault(_break_one_allocation(LOG_SHIPPER), "let log-shipper fail on one client"),
+    "collect-garbage": JobFault(
+        JobOperator.collect_garbage, "remove ended runs, allocations and deployments, and stopped jobs"
+    ),
+    REPAIR: JobFault(JobOperator.repair, "run a working version of each changed job"),
+}
+"""Faults by name. ``REPAIR`` ends all of them."""

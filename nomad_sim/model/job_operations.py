@@ -1,0 +1,88 @@
+"""What a user does to the jobs of a region, and what happens to their tasks."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from nomad_sim.model import job_loop, operations, raft_loop
+from nomad_sim.model.jobs import catalogue, store, versions
+from nomad_sim.model.jobs.specs import Key, Spec
+from nomad_sim.model.jobs.state import FAILED, Job
+from nomad_sim.model.world import World
+
+
+class JobOperator:
+    """Changes the jobs of one region. Each change raises LookupError without a leader, or if its job is unknown."""
+
+    def __init__(self, world: World, region: str) -> None:
+        self._world = world
+        self._region = region
+
+    @property
+    def store(self) -> store.JobStore:
+        return self._world.jobs[self._region].store
+
+    def job(self, key: Key) -> Job:
+        """Return a job. Raises LookupError if it is unknown."""
+        if key not in self.store.by_key:
+            raise LookupError(f"job {key} not found")
+        return self.store.by_key[key]
+
+    def run(self, spec: Spec) -> None:
+        """Register a job or its next version, as ``nomad job run`` does. An unchanged job stays as it is."""
+        known = self.store.by_key.get(spec.key)
+        self._propose()
+        if known is None or known.spec != spec:
+            self._register(spec)
+
+    def change_behavior(self, spec: Spec) -> None:
+        """Let the tasks of a job and of its active runs behave as in ``spec``, without a new version."""
+        job = self.job(spec.key)
+        self._propose()
+        self._write(versions.with_behavior(job, spec))
+        self._pass_on_to_runs(spec)
+
+    def promote(self, key: Key) -> None:
+        """Promote the canaries of a job. Raises LookupError if it has no healthy ones."""
+        promoted = versions.promote(self.job(key), self._world.now)
+        self._propose()
+        self._write(promoted)
+
+    def purge(self, *keys: Key) -> None:
+        """Stop and purge those of the jobs that exist."""
+        self._propose()
+        stopped = [self.job(key) for key in keys if key in self.store.by_key]
+        for job in stopped:
+            self._register(replace(job.spec, is_stopped=True))
+        known = self._world.jobs[self._region]
+        self._world.put_jobs(self._region, replace(known, purged=tuple(self.job(job.spec.key) for job in stopped)))
+        job_loop.put_store(self._world, self._region, store.purge(self.store, keys))
+
+    def collect_garbage(self) -> None:
+        """Remove all that has ended, as ``nomad system gc`` does."""
+        self._propose()
+        job_loop.put_store(self._world, self._region, store.collect_garbage(self.store, self._world.now))
+
+    def repair(self) -> None:
+        """Register a working version of each standard job that was changed, has failed to deploy or is gone."""
+        self._propose()
+        for spec in catalogue.STANDARD:
+            known = self.store.by_key.get(spec.key)
+            # After an automatic revert, the specification is the standard one, and the failure is the last but one.
+            if known is None or known.spec != spec or any(each.status == FAILED for each in known.deployments[-2:]):
+                self._register(spec)
+                self._pass_on_to_runs(spec)
+
+    def _register(self, spec: Spec) -> None:
+        self._write(versions.register(self.store.by_key.get(spec.key), spec, self._world.now, self.store.next_index))
+
+    def _pass_on_to_runs(self, spec: Spec) -> None:
+        active = (run for run in self.store.runs_of(spec.key) if run.live)
+        self._write(*(versions.with_behavior(run, replace(run.spec, groups=spec.groups)) for run in active))
+
+    def _write(self, *jobs: Job) -> None:
+        job_loop.write(self._world, self._region, jobs)
+
+    def _propose(self) -> None:
+        # A change takes two log entries: the evaluation and the plan result.
+        raft_loop.propose(self._world, operations.find_leader(self._world, self._region), 2)

@@ -1,0 +1,43 @@
+"""The jobs that run in each region with a client, and the jobs that faults submit."""
+
+from __future__ import annotations
+
+from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Behavior, Group, Key, Reschedule, Schedule, Spec
+
+_ONE_ATTEMPT = (Group(reschedule=Reschedule.NEVER),)
+
+WEB = Spec(Key("default", "web"), groups=(Group(count=3),), team="web")
+API = Spec(Key("default", "api"), groups=(Group(count=2),), team="web")
+PAYMENTS = Spec(Key("shop", "payments"), groups=(Group(count=2, reschedule=Reschedule.NEVER),), team="shop")
+CART = Spec(Key("shop", "cart"), groups=(Group(count=2),), team="shop")
+LOG_SHIPPER = Spec(Key("default", "log-shipper"), SYSTEM, _ONE_ATTEMPT, team="platform")
+MIGRATE = Spec(Key("shop", "migrate"), BATCH, _ONE_ATTEMPT, team="shop")
+BACKUP = Spec(
+    Key("default", "backup"),
+    BATCH,
+    _ONE_ATTEMPT,
+    team="platform",
+    schedule=Schedule("* * * * *", 60, prohibits_overlap=True),
+)
+TRANSCODE = Spec(Key("default", "transcode"), BATCH, is_parameterized=True)
+
+STANDARD = (WEB, API, PAYMENTS, CART, LOG_SHIPPER, MIGRATE, BACKUP, TRANSCODE)
+"""The jobs that a user has registered in a healthy region."""
+
+DISPATCHED = TRANSCODE.run("dispatch-0-5eed0001")
+"""A run that has ended well."""
+
+TOO_BIG = Spec(Key("default", "too-big"), groups=(Group("main", is_too_big=True),))
+"""A job that needs more CPU than any client has."""
+
+CRASHES = Spec(
+    Key("default", "crashes"),
+    groups=(
+        Group("replaced", behavior=Behavior.CRASHES, reschedule=Reschedule.AT_ONCE),
+        Group("restarted", behavior=Behavior.RESTARTS),
+    ),
+)
+"""A job whose tasks exit at once. Nomad replaces the allocation of one group, and restarts the other's for ever."""
+
+SUBMITTED = (TOO_BIG, CRASHES)
+"""The jobs that faults submit."""

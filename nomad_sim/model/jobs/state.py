@@ -1,0 +1,153 @@
+"""A job as the servers know it, with its allocations and deployments. Times are on the cluster's clock."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from uuid import UUID, uuid5
+
+from nomad_sim.model.jobs.specs import SYSTEM, Behavior, Spec
+
+PENDING, RUNNING, COMPLETE, FAILED, LOST = "pending", "running", "complete", "failed", "lost"
+"""The client statuses of an allocation. Jobs and deployments share some of these words."""
+
+DEAD = "dead"
+SUCCESSFUL, CANCELLED = "successful", "cancelled"
+
+Place = tuple[str, str]
+"""The name of a group, and a slot in it: the number of an allocation, or the ID of a node for a system job."""
+
+
+@dataclass(frozen=True, slots=True)
+class Allocation:
+    """An allocation of a task group on a node."""
+
+    id: str
+    group: str
+    slot: str
+    node_id: str
+    version: int
+    release: int
+    behavior: Behavior
+    created: float
+    changed: float
+    """When ``status`` last changed."""
+    status: str = PENDING
+    is_stopped: bool = False
+    """Whether the servers want the allocation to stop."""
+    is_healthy: bool | None = None
+    """The verdict about the start; None until there is one. It never changes afterwards."""
+    is_canary: bool = False
+    next_id: str = ""
+    """The ID of the allocation that has replaced this one."""
+    create_index: int = 0
+    modify_index: int = 0
+
+    @property
+    def place(self) -> Place:
+        return self.group, self.slot
+
+    @property
+    def is_live(self) -> bool:
+        return self.status in (PENDING, RUNNING)
+
+
+@dataclass(frozen=True, slots=True)
+class Deployment:
+    """The deployment of one version of a service."""
+
+    id: str
+    spec: Spec
+    version: int
+    spec_index: int
+    """The job's ``spec_index`` in this version."""
+    created: float
+    changed: float
+    status: str = RUNNING
+    description: str = "Deployment is running"
+    deadline: float | None = None
+    """When the deployment fails unless another allocation becomes healthy; None until one is placed."""
+    verdicts: tuple[tuple[str, bool | None], ...] = ()
+    """The group and ``is_healthy`` of each allocation that was placed."""
+    canary_ids: tuple[str, ...] = ()
+    is_promoted: bool = False
+    create_index: int = 0
+    modify_index: int = 0
+
+    @property
+    def healthy(self) -> int:
+        """The number of healthy allocations in all groups."""
+        return sum(is_healthy is True for _, is_healthy in self.verdicts)
+
+    @property
+    def needs_promotion(self) -> bool:
+        return self.spec.has_canary and not self.is_promoted
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """A registered job."""
+
+    spec: Spec
+    submitted: float
+    """When the current version was registered."""
+    create_index: int
+    spec_index: int
+    """Nomad's ``JobModifyIndex``, which only a new version moves."""
+    modify_index: int = 0
+    summary_index: int = 0
+    version: int = 0
+    allocations: tuple[Allocation, ...] = ()
+    deployments: tuple[Deployment, ...] = ()
+    """The oldest first."""
+    stable: tuple[int, Spec] | None = None
+    """The newest version whose deployment has succeeded."""
+    vacant_until: Mapping[Place, float] = field(default_factory=dict)
+    """When a place whose allocation has ended gets a new allocation; infinity for never."""
+    queued: tuple[str, ...] = ()
+    """The group of each allocation for which there is no node."""
+    collected: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """The number of allocations that garbage collection has removed, by group and status."""
+    last_launch: float = 0.0
+    """When a launch of a periodic job was last due, whether it took place or not."""
+    runs: Mapping[str, int] = field(default_factory=dict)
+    """The number of runs by status, including those that were collected."""
+
+    @property
+    def live(self) -> list[Allocation]:
+        """The allocations that have not ended."""
+        return [allocation for allocation in self.allocations if allocation.is_live]
+
+    @property
+    def deployment(self) -> Deployment | None:
+        """The deployment of the current version."""
+        return next((each for each in self.deployments if each.version == self.version), None)
+
+    @property
+    def awaits_replacement(self) -> bool:
+        """Whether a failed allocation will be replaced later."""
+        return any(time < float("inf") for time in self.vacant_until.values())
+
+    @property
+    def status(self) -> str:
+        """Nomad's status of the job, which says little about its health."""
+        if self.spec.is_stopped:
+            return DEAD
+        if self.spec.is_template or self.spec.type == SYSTEM or self.live:
+            return RUNNING
+        if self.queued or self.awaits_replacement:
+            return PENDING if self.allocations else RUNNING
+        return DEAD
+
+    @property
+    def summary(self) -> Counter[tuple[str, str]]:
+        """The allocations by group and by status or ``queued``. Canaries and collected allocations count, too."""
+        counts = Counter(self.collected)
+        counts.update((allocation.group, allocation.status) for allocation in self.allocations)
+        counts.update((group, "queued") for group in self.queued)
+        return counts
+
+    def uuid(self, purpose: str) -> str:
+        """Return the ID of a part of this job, which is the same for the same purpose."""
+        return str(uuid5(UUID(int=self.create_index), f"{self.spec.key} {purpose}"))
