@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.regions.jobs.model import Capability, JobKind, Jobs
 from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
@@ -75,7 +75,7 @@ _LOSSES: Mapping[Capability, _Loss] = {
         None,
         "deployments, reasons for failed placements, overdue and disabled periodic jobs, "
         "and system jobs that are missing on a node",
-        "To detect them, set --nomad.jobs-token-file to a second token that also has read-job.",
+        "To detect them, the second token in --nomad.jobs-token-file must have read-job.",
     ),
 }
 
@@ -161,10 +161,13 @@ def _unread_notes(judged: JudgedJobs) -> Iterator[Note]:
 
 
 def _capability_notes(jobs: Jobs) -> Iterator[Note]:
+    # If a token was rejected, a new capability would not help. The note about the failure has the right remedy.
+    is_refused = jobs.failure is not None and jobs.failure.reason is FailureReason.UNAUTHORIZED
     for capability, loss in _LOSSES.items():
         namespaces = sorted(name for name, denied in jobs.namespaces.items() if capability in denied)
         if not namespaces:
             continue
         is_everywhere = len(namespaces) == len(jobs.namespaces)
         where = "" if is_everywhere else f" in {_name_namespaces(namespaces)}"
-        yield Note(loss.tone, f"The token lacks {capability}{where}. Not detected: {loss.undetected}.", loss.remedy)
+        text = f"The capability {capability} is missing{where}. Not detected: {loss.undetected}."
+        yield Note(loss.tone, text, "" if is_refused else loss.remedy)

@@ -21,9 +21,6 @@ CONDITION_TONES: Mapping[Condition, Tone] = {
     Condition.OK: Tone.OK,
 }
 
-_LASTING = frozenset({Condition.DOWN, Condition.STARTING, Condition.DEGRADED})
-"""The conditions whose findings describe a state that has a duration. A fault, such as a failed run, is an event."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobRow:
@@ -75,7 +72,8 @@ def job_row(judged: JudgedJob, region: str, now: Instant) -> JobRow:
 
 def _message(judged: JudgedJob, now: Instant) -> str:
     verdict = judged.verdict
-    if verdict.condition in _LASTING:
+    # The age is that of the condition. Other findings, such as a count or a failed run, can be much younger.
+    if verdict.condition is Condition.DOWN:
         return join_causes(f"{verdict.finding} {_duration(judged, now)}", verdict.cause)
     if not verdict.ok:
         return f"{verdict.summary} ({verdict.condition} {_duration(judged, now)})"

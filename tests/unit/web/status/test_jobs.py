@@ -84,10 +84,14 @@ def test_age_at_the_first_read_is_a_lower_bound() -> None:
     assert "0 of 2 running for at least 4m;" in page_of(read(given_up(), ago=250))
 
 
-def test_age_of_a_failed_run_is_that_of_the_condition() -> None:
-    [row] = lines_of(read(batch(outcome=Outcome.FAILURE), after=read(), ago=250), prefix="Job ")
+def test_age_is_not_attached_to_a_finding_that_may_be_younger() -> None:
+    first = read(service(running=1, wanted=3), batch(outcome=Outcome.FAILURE), after=read(), ago=250)
+    second = read(service(running=2, wanted=3), batch(outcome=Outcome.FAILURE), after=first)
 
-    assert row == "Job shop/import: faulty: failed (faulty for 4m)"
+    degraded, failed = lines_of(second, prefix="Job ")
+
+    assert degraded == "Job shop/web: degraded: 2 of 3 running (degraded for 4m)"
+    assert failed.endswith(" (faulty for 4m)")
 
 
 def test_worst_jobs_of_all_regions_come_first_and_critical_jobs_first_among_equals() -> None:
@@ -183,15 +187,18 @@ def test_missing_capabilities_are_named_with_their_namespaces_and_effects() -> N
     region = read(unread("lab/db"), service(has_details=False), namespaces=namespaces)
 
     for text in (page_of(region), html_text(region)):
-        assert "The token lacks read-job-scaling in the namespace lab. Not detected: whether services" in text
-        assert "The token lacks read-job. Not detected: deployments" in text
+        assert "The capability read-job-scaling is missing in the namespace lab. Not detected: whether services" in text
+        assert "The capability read-job is missing. Not detected: deployments" in text
+        assert "--nomad.jobs-token-file must have read-job" in text
 
 
-def test_failure_is_shown_with_its_remedy() -> None:
-    region = read(service(), failure=REJECTED)
+def test_rejected_token_is_shown_with_its_own_remedy_only() -> None:
+    region = read(service(), failure=REJECTED, namespaces={"shop": frozenset({Capability.READ_JOB})})
 
     for text in (page_of(region), html_text(region)):
         assert "the jobs token is rejected). Replace the token." in text
+        assert "Not detected: deployments" in text
+        assert "must have read-job" not in text
 
 
 @pytest.mark.parametrize("reason", GapReason)
