@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from nomad_exporter.regions.jobs.model import Job, Outcome
 from nomad_exporter.verdicts.jobs.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.verdicts.jobs.states import JobState
-from nomad_exporter.verdicts.jobs.texts import describe_disconnected, describe_queued
+from nomad_exporter.verdicts.jobs.texts import describe_disconnected, describe_queued, format_count
 from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 
 _OUTCOMES: Mapping[Outcome, tuple[JobState, str]] = {
@@ -24,8 +24,8 @@ def judge_batch(job: Job) -> JobVerdict:
         state, finding = _OUTCOMES[job.outcome]
         return build_verdict(job.key, state, finding)
     running = sum(group.running or 0 for group in job.groups)
-    state, cause = find_hindrance(job) or Diagnosis(JobState.RUNNING, mention_queue(job))
-    return build_verdict(job.key, state, f"not finished, {running} running", cause)
+    diagnosis = find_hindrance(job) or Diagnosis(JobState.RUNNING, mention_queue(job))
+    return build_verdict(job.key, diagnosis.state, f"not finished, {running} running", diagnosis.cause)
 
 
 def find_hindrance(job: Job) -> Diagnosis | None:
@@ -46,4 +46,4 @@ def find_hindrance(job: Job) -> Diagnosis | None:
 def mention_queue(job: Job) -> str:
     """Say how many allocations wait for a client. Return an empty text if none waits."""
     queued = sum(group.queued for group in job.groups)
-    return f"{queued} more queued" if queued else ""
+    return f"{format_count(queued, 'allocation')} queued" if queued else ""

@@ -16,13 +16,13 @@ STUCK_GRACE = 120.0
 
 _DESCRIPTIONS: Mapping[DeploymentStatus, str] = {
     DeploymentStatus.RUNNING: "version {version} is being deployed, {healthy}",
-    DeploymentStatus.AWAITING_PROMOTION: "the canaries of version {version} wait for promotion since {time}",
+    DeploymentStatus.AWAITING_PROMOTION: "the canaries of version {version} have waited for promotion since {time}",
     DeploymentStatus.PAUSED: "the deployment of version {version} is paused, {healthy}",
     DeploymentStatus.WAITING_FOR_REGION: "the deployment of version {version} waits for another region",
     DeploymentStatus.FAILED: "the deployment of version {version} has failed, {healthy}",
     DeploymentStatus.ROLLED_BACK: "the deployment of version {version} has failed and was rolled back",
 }
-_STUCK = "the deployment of version {version} is stuck since {time}, {healthy}"
+_STUCK = "the deployment of version {version} has been stuck since {time}, {healthy}"
 
 
 def progress_expected_by(deployment: Deployment) -> float:

@@ -20,6 +20,8 @@ class Diagnosis(NamedTuple):
 
     state: JobState
     cause: str = ""
+    advice: str = ""
+    """Replaces the general advice of the state."""
 
 
 def build_verdict(
@@ -29,24 +31,25 @@ def build_verdict(
     cause: str = "",
     *,
     condition: Condition | None = None,
+    advice: str = "",
     valid_until: float = math.inf,
 ) -> JobVerdict:
     """Return a verdict with the remedy of its state, whose command is about the job or the run ``key``.
 
-    Without a ``condition``, the verdict has the mildest condition of its state.
+    Without a ``condition``, the verdict has the mildest condition of its state. Without ``advice``, the remedy
+    begins with the general advice of the state.
     """
     return JobVerdict(
         state=state,
         condition=condition or JOB_STATES[state].conditions[-1],
         finding=finding,
         cause=cause,
-        remedy=_remedy(state, key),
+        remedy=_remedy(state, key, advice or JOB_STATES[state].advice),
         valid_until=valid_until,
     )
 
 
-def _remedy(state: JobState, key: JobKey) -> str:
-    advice = JOB_STATES[state].advice
+def _remedy(state: JobState, key: JobKey, advice: str) -> str:
     if not advice:
         return ""
     if state in _ACTIONS:

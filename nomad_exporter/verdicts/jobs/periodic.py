@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.regions.jobs.model import Job, JobKey, Runs
-from nomad_exporter.verdicts.jobs.batch import find_hindrance
+from nomad_exporter.verdicts.jobs.batch import find_hindrance, mention_queue
 from nomad_exporter.verdicts.jobs.cron import next_launch
 from nomad_exporter.verdicts.jobs.diagnosis import build_verdict
 from nomad_exporter.verdicts.jobs.states import JobState
@@ -44,7 +44,7 @@ def judge_periodic(job: Job, now: float) -> JobVerdict:
         verdict = _judge_missed_launch(job, runs, due)
     else:
         result = _last_result(runs)
-        cause = join_causes(_mention_last_success(runs), _mention_active(runs), _mention_schedule(job, due))
+        cause = join_causes(_mention_last_success(runs), _mention_active(job, runs), _mention_schedule(job, due))
         verdict = build_verdict(job.key, result.state, result.text, cause)
     return replace(verdict, due=due, valid_until=missed_at if now < missed_at else math.inf)
 
@@ -105,8 +105,10 @@ def _mention_last_success(runs: Runs) -> str:
     return f"the last success was the run of {format_time(runs.last_success)}"
 
 
-def _mention_active(runs: Runs) -> str:
-    return f"{format_count(runs.active, 'run')} active" if runs.active else ""
+def _mention_active(job: Job, runs: Runs) -> str:
+    if not runs.active:
+        return ""
+    return join_causes(f"{format_count(runs.active, 'run')} active", mention_queue(job))
 
 
 def _mention_schedule(job: Job, due: float | None) -> str:

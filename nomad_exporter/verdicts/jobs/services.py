@@ -37,6 +37,11 @@ _NOT_MONITORED: Mapping[JobKind, str] = {
 }
 """What a job that seems to run well may hide from a token without ``read-job``."""
 
+_SYSTEM_JOB_ADVICE = (
+    "Nomad does not reschedule system jobs. If allocations have failed, fix the cause and run the job again. "
+    "Otherwise, compare the job's datacenters, node pool and constraints with the clients."
+)
+
 
 @dataclass(frozen=True, slots=True)
 class _Case:
@@ -56,12 +61,19 @@ def judge_service(job: Job, now: float) -> JobVerdict:
         return build_verdict(job.key, JobState.SCALED_TO_ZERO, "scaled to 0")
 
     shortage = measure_system(job) if job.kind is JobKind.SYSTEM else measure_service(job)
-    state, cause = _diagnose(_Case(job, shortage, now))
+    state, cause, advice = _diagnose(_Case(job, shortage, now))
     if job.deployment:
         cause = join_causes(cause, describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now)))
     condition = shortage.condition if shortage.condition in JOB_STATES[state].conditions else None
-    valid_until = next_change(job.deployment, now)
-    return build_verdict(job.key, state, shortage.finding, cause, condition=condition, valid_until=valid_until)
+    return build_verdict(
+        job.key,
+        state,
+        shortage.finding,
+        cause,
+        condition=condition,
+        advice=advice,
+        valid_until=next_change(job.deployment, now),
+    )
 
 
 def _diagnose(case: _Case) -> Diagnosis:
@@ -119,11 +131,14 @@ def _unhealthy(case: _Case) -> Diagnosis | None:
 
 
 def _runs_nowhere(case: _Case) -> Diagnosis | None:
-    if case.shortage.condition is Condition.DOWN:
-        return Diagnosis(JobState.NOT_RUNNING, _mention_missing_nodes(case.job) or "no allocation is starting")
     if case.shortage.condition is Condition.STARTING:
         return Diagnosis(JobState.STARTING, _mention_starting(case.shortage))
-    return None
+    if case.shortage.condition is not Condition.DOWN:
+        return None
+    if case.job.kind is JobKind.SERVICE:
+        return Diagnosis(JobState.NOT_RUNNING, "no allocation is starting")
+    cause = _mention_missing_nodes(case.job) or "no client matches the job, or its allocations have failed"
+    return Diagnosis(JobState.NOT_RUNNING, cause, _SYSTEM_JOB_ADVICE)
 
 
 def _missing_on_node(case: _Case) -> Diagnosis | None:

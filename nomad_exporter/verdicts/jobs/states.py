@@ -132,7 +132,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.NOT_RUNNING: StateRow(
         _DOWN,
-        "A task group has no running and no starting allocation.",
+        "A task group has no running and no starting allocation. That includes a task group of a system job that "
+        "matches no client.",
         "Find out why the allocations ended. Nomad may be waiting before it replaces them, or may have given up.",
     ),
     JobState.STARTING: StateRow(
