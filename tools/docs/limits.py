@@ -24,6 +24,7 @@ from nomad_exporter.regions.jobs.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.regions.nodes import source as nodes
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
+from nomad_exporter.verdicts.jobs import cron, cron_dialect
 from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES
 
@@ -81,6 +82,8 @@ LIMITS = (
     Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
     Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
     Limit("characters of a job's ID", f"{NAME_LIMIT:,}", "the job is left out: `nomad_cluster_jobs_incomplete`"),
+    Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "the job has no due time"),
+    Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "the job has no due time"),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
     Limit(
         "lost nodes of a region that discovery polls",

@@ -10,19 +10,23 @@ from nomad_exporter.verdicts.jobs.states import JobState
 from nomad_exporter.verdicts.jobs.texts import describe_disconnected, describe_queued, format_count
 from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 
-_OUTCOMES: Mapping[Outcome, tuple[JobState, str]] = {
-    Outcome.SUCCESS: (JobState.SUCCEEDED, "succeeded"),
-    Outcome.FAILURE: (JobState.FAILED, "failed"),
-    Outcome.UNCLEAR: (JobState.ENDED, "ended with an unclear result"),
+_OUTCOMES: Mapping[Outcome, tuple[JobState, str, str]] = {
+    Outcome.SUCCESS: (JobState.SUCCEEDED, "completed", ""),
+    Outcome.FAILURE: (JobState.FAILED, "ended with failed or lost allocations", "Nomad does not try again"),
+    Outcome.UNCLEAR: (
+        JobState.ENDED,
+        "ended with an unclear result",
+        "no allocation was placed, or some failed and others completed",
+    ),
 }
-"""The state and the finding of a job that has ended."""
+"""The state, the finding and the cause of a job that has ended."""
 
 
 def judge_batch(job: Job) -> JobVerdict:
     """Judge a batch job that is not stopped."""
     if job.outcome:
-        state, finding = _OUTCOMES[job.outcome]
-        return build_verdict(job.key, state, finding)
+        state, finding, cause = _OUTCOMES[job.outcome]
+        return build_verdict(job.key, state, finding, cause)
     running = sum(group.running or 0 for group in job.groups)
     diagnosis = find_hindrance(job) or Diagnosis(JobState.RUNNING, mention_queue(job))
     return build_verdict(job.key, diagnosis.state, f"not finished, {running} running", diagnosis.cause)

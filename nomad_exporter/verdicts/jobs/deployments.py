@@ -15,14 +15,14 @@ STUCK_GRACE = 120.0
 """The seconds beyond the progress deadline in which Nomad can still fail the deployment by itself."""
 
 _DESCRIPTIONS: Mapping[DeploymentStatus, str] = {
-    DeploymentStatus.RUNNING: "version {version} is being deployed, {healthy}",
+    DeploymentStatus.RUNNING: "version {version} is being deployed{progress}",
     DeploymentStatus.AWAITING_PROMOTION: "the canaries of version {version} have waited for promotion since {time}",
-    DeploymentStatus.PAUSED: "the deployment of version {version} is paused, {healthy}",
+    DeploymentStatus.PAUSED: "the deployment of version {version} is paused{progress}",
     DeploymentStatus.WAITING_FOR_REGION: "the deployment of version {version} waits for another region",
-    DeploymentStatus.FAILED: "the deployment of version {version} has failed, {healthy}",
+    DeploymentStatus.FAILED: "the deployment of version {version} has failed{progress}",
     DeploymentStatus.ROLLED_BACK: "the deployment of version {version} has failed and was rolled back",
 }
-_STUCK = "the deployment of version {version} has been stuck since {time}, {healthy}"
+_STUCK = "the deployment of version {version} has been stuck since {time}{progress}"
 
 
 def progress_expected_by(deployment: Deployment) -> float:
@@ -43,10 +43,17 @@ def next_change(deployment: Deployment | None, now: float) -> float:
 
 
 def describe_deployment(deployment: Deployment, *, is_stuck: bool = False) -> str:
-    """Return a fragment such as ``the deployment of version 3 has failed, 1 of 2 healthy``."""
+    """Return a fragment such as ``the deployment of version 3 has failed and was rolled back``."""
     template = _STUCK if is_stuck else _DESCRIPTIONS[deployment.status]
     return template.format(
         version=deployment.version,
-        healthy=f"{deployment.healthy} of {deployment.wanted} healthy",
+        progress=_progress(deployment),
         time=format_time(deployment.last_change),
     )
+
+
+def _progress(deployment: Deployment) -> str:
+    # Nomad also counts allocations that were replaced since, so a deployment that is not complete can reach its total.
+    if deployment.healthy >= deployment.wanted:
+        return ""
+    return f", {deployment.healthy} of {deployment.wanted} new allocations healthy"

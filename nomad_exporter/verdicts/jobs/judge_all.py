@@ -1,4 +1,4 @@
-"""Judges all jobs of a region after a read, at a cost in proportion to what has changed."""
+"""Judges all jobs of a region after a read, and again only those that have changed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | Non
     patterns over ``namespace/ID``.
     """
     # The verdicts can outlast many reads, and must not keep the answers of an old read alive.
-    jobs = replace(jobs, memory=None)
+    if jobs.memory is not None:
+        jobs = replace(jobs, memory=None)
     if previous is None or (previous.jobs.obstacle and not jobs.obstacle):
         by_key = {key: _judge_new(critical, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
         return _summarize(critical, jobs, by_key, now)

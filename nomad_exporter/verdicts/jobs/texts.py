@@ -11,7 +11,7 @@ from nomad_exporter.regions.jobs.model import Group, Job, JobKey, PlacementReaso
 
 _FIRST_LOOK = " First look: "
 
-PLACEMENT_CAUSES: Mapping[PlacementReason | None, str] = {
+PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
     PlacementReason.CPU: "no suitable client has enough free CPU",
     PlacementReason.MEMORY: "no suitable client has enough free memory",
     PlacementReason.DISK: "no suitable client has enough free disk space",
@@ -23,7 +23,6 @@ PLACEMENT_CAUSES: Mapping[PlacementReason | None, str] = {
     PlacementReason.CONSTRAINT: "no available client meets the constraints",
     PlacementReason.NO_NODES: "no client is available in the job's datacenters and node pool",
     PlacementReason.UNKNOWN: "the reason is not known",
-    None: "the reason was not read",
 }
 """Why Nomad finds no client, as a fragment."""
 
@@ -73,8 +72,14 @@ def name_groups(job: Job, groups: Sequence[Group]) -> str:
 def describe_queued(job: Job, groups: Sequence[Group]) -> str:
     """Say how many allocations of these groups cannot be placed, and why."""
     allocations = format_count(sum(group.queued for group in groups), "allocation")
-    reasons = dict.fromkeys(PLACEMENT_CAUSES[group.placement_reason] for group in groups)
+    reasons = dict.fromkeys(_placement_cause(job, group) for group in groups)
     return f"{allocations}{name_groups(job, groups)} cannot be placed: {', and '.join(reasons)}"
+
+
+def _placement_cause(job: Job, group: Group) -> str:
+    if group.placement_reason is None and not job.has_details:
+        return "the reason needs the capability read-job"
+    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
 
 
 def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:

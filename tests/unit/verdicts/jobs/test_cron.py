@@ -1,4 +1,4 @@
-"""Due times. Every expected time is the one that hashicorp/cronexpr, Nomad's library, computes."""
+"""Due times. Where there is one, it is the time that hashicorp/cronexpr, Nomad's library, computes."""
 
 from __future__ import annotations
 

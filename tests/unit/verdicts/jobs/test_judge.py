@@ -6,6 +6,7 @@ import math
 import shlex
 
 import pytest
+from msgspec.structs import replace
 
 from nomad_exporter.regions.jobs.model import JobKey, Outcome, PlacementReason, Schedule
 from nomad_exporter.verdicts.jobs.judge import judge_job
@@ -32,8 +33,8 @@ TEN = NOON - 2 * HOUR
 MEMORY = PlacementReason.MEMORY
 
 NO_MEMORY = "1 allocation cannot be placed: no suitable client has enough free memory"
-DEPLOYING = "version 3 is being deployed, 1 of 2 healthy"
-FAILED = "the deployment of version 3 has failed, 1 of 2 healthy"
+DEPLOYING = "version 3 is being deployed, 1 of 2 new allocations healthy"
+FAILED = "the deployment of version 3 has failed, 1 of 2 new allocations healthy"
 ROLLED_BACK = "the deployment of version 3 has failed and was rolled back"
 CANARIES = "the canaries of version 3 have waited for promotion since 2026-12-26 12:00 UTC"
 DISCONNECTED = "1 allocation is on a disconnected client"
@@ -80,7 +81,7 @@ SERVICES = {
     "cannot be placed, without read-job": (
         service(group(1, 3, "api", queued=2), group(1, 1, "db"), has_details=False),
         "unplaceable degraded: 1 of 3 running in group api; "
-        "2 allocations in group api cannot be placed: the reason was not read",
+        "2 allocations in group api cannot be placed: the reason needs the capability read-job",
     ),
     "has a stale queued count": (service(group(2, 2, queued=1)), "running ok: 2 of 2 running"),
     "is disconnected": (service(group(0, 1, disconnected=1)), f"disconnected down: 0 of 1 running; {DISCONNECTED}"),
@@ -119,6 +120,11 @@ DEPLOYMENTS = {
         service(group(2, 2, queued=1, placement_reason=MEMORY), deployment=deployment("running")),
         f"unplaceable faulty: 2 of 2 running; {NO_MEMORY}; {DEPLOYING}",
     ),
+    "counts replaced allocations as healthy": (
+        service(group(1, 2, queued=1), deployment=replace(deployment("running"), healthy=2)),
+        "unplaceable degraded: 1 of 2 running; "
+        "1 allocation cannot be placed: the reason is not known; version 3 is being deployed",
+    ),
     "hides no disconnected client": (
         service(group(1, 2, disconnected=1), deployment=deployment("running")),
         f"disconnected degraded: 1 of 2 running; {DISCONNECTED}; {DEPLOYING}",
@@ -126,7 +132,7 @@ DEPLOYMENTS = {
     "is stuck": (
         service(group(2, 2), deployment=deployment("running", ELEVEN)),
         "deployment_stuck faulty: 2 of 2 running; "
-        "the deployment of version 3 has been stuck since 2026-12-26 11:00 UTC, 1 of 2 healthy",
+        "the deployment of version 3 has been stuck since 2026-12-26 11:00 UTC, 1 of 2 new allocations healthy",
     ),
     "waits for promotion": (
         service(group(2, 2), deployment=deployment("awaiting_promotion")),
@@ -138,7 +144,7 @@ DEPLOYMENTS = {
     ),
     "is paused": (
         service(group(2, 2), deployment=deployment("paused", TEN)),
-        "deployment_paused ok: 2 of 2 running; the deployment of version 3 is paused, 1 of 2 healthy",
+        "deployment_paused ok: 2 of 2 running; the deployment of version 3 is paused, 1 of 2 new allocations healthy",
     ),
     "waits for a region": (
         service(group(2, 2), deployment=deployment("waiting_for_region", TEN)),
@@ -214,9 +220,15 @@ BATCH_JOBS = {
         batch(group(0, disconnected=1)),
         f"disconnected faulty: not finished, 0 running; {DISCONNECTED}",
     ),
-    "has succeeded": (batch(group(0, queued=1), status="dead", outcome=Outcome.SUCCESS), "succeeded ok: succeeded"),
-    "has failed": (batch(group(0), status="dead", outcome=Outcome.FAILURE), "failed faulty: failed"),
-    "has ended": (batch(group(0), status="dead", outcome=Outcome.UNCLEAR), "ended ok: ended with an unclear result"),
+    "has succeeded": (batch(group(0, queued=1), status="dead", outcome=Outcome.SUCCESS), "succeeded ok: completed"),
+    "has failed": (
+        batch(group(0), status="dead", outcome=Outcome.FAILURE),
+        "failed faulty: ended with failed or lost allocations; Nomad does not try again",
+    ),
+    "has ended": (
+        batch(group(0), status="dead", outcome=Outcome.UNCLEAR),
+        "ended ok: ended with an unclear result; no allocation was placed, or some failed and others completed",
+    ),
     "is parameterized": (parameterized(), "parameterized ok: parameterized; its runs are not monitored"),
 }
 
@@ -313,7 +325,7 @@ def test_every_state_has_a_situation_and_a_meaning():
 
 
 def test_every_reason_for_a_failed_placement_has_a_text():
-    assert set(PLACEMENT_CAUSES) == {*PlacementReason, None}
+    assert set(PLACEMENT_CAUSES) == set(PlacementReason)
 
 
 @pytest.mark.parametrize(

@@ -56,10 +56,12 @@ def test_new_denial_shows_although_no_job_has_changed():
 
 
 def test_only_changed_jobs_are_new_objects_and_a_purged_job_is_gone():
-    before = judge_in_turn(read(named("a"), named("b"), named("c")))
-    after = judge_jobs((), read(named("a"), named("b", 1)), before, NOON + 30)
+    same = named("same")
+    before = judge_in_turn(read(same, named("equal"), named("changed"), named("purged")))
+    after = judge_jobs((), read(same, named("equal"), named("changed", 1)), before, NOON + 30)
 
-    assert {key.id: each is before.by_key[key] for key, each in after.by_key.items()} == {"a": True, "b": False}
+    is_reused = {key.id: each is before.by_key[key] for key, each in after.by_key.items()}
+    assert is_reused == {"same": True, "equal": True, "changed": False}
 
 
 @pytest.mark.parametrize(

@@ -113,9 +113,12 @@ def test_deployments_are_mentioned_without_alarm() -> None:
 
     waiting, rolled_back, running = lines_of(region, prefix="Job ")
 
-    assert "wait for promotion" in waiting
+    assert "have waited for promotion since" in waiting
     assert "rolled back" in rolled_back
-    assert running == "Job shop/0: ok: 2 of 2 running; version 1 is being deployed, 1 of 2 healthy (last change 1m ago)"
+    assert running == (
+        "Job shop/0: ok: 2 of 2 running; version 1 is being deployed, 1 of 2 new allocations healthy "
+        "(last change 1m ago)"
+    )
     assert "<title>✔ a1 is ready</title>" in page_of(region, accept="text/html")
 
 
