@@ -17,6 +17,7 @@ import pytest
 
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.certificates import CertificateFiles, make_certificates
+from nomad_sim.faults import inject_job_fault
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Tls
@@ -25,6 +26,7 @@ from tests.support.clusters import server_setups
 from tests.support.exporter import command, environment, run, running
 from tests.support.scenarios import play_scenario
 from tests.support.sim_cluster import serve_cluster, serve_cluster_manually
+from tests.support.sim_requests import with_clients
 from tests.support.waiting import PATIENCE, eventually
 
 BRIEF = ("--timeout", "500ms")
@@ -355,6 +357,20 @@ def test_simulated_cluster_has_the_verdicts_of_a_real_one(tmp_path: Path) -> Non
     assert before.returncode == 0, before.stdout
     assert after.returncode == 2
     assert after.stdout.startswith("CRITICAL s2.global quorum: ")
+
+
+def test_jobs_are_checked_through_a_client() -> None:
+    with serve_cluster_manually(NomadApi(with_clients())) as sim:
+        address = ("--nomad.address", sim.url("c1"))
+        # The simulated clock is in 1970, so the periodic job in the other namespace is overdue.
+        before = check("jobs", *address, "--namespace", "shop", "--wait", "5s")
+        sim.do(lambda cluster: inject_job_fault(cluster, "crash-all"))
+        sim.advance(10.0)
+        after = check("jobs", *address, "--job", "payments", "--namespace", "shop", "--json", "--warn")
+
+    assert (before.returncode, before.stderr) == (0, ""), before.stdout
+    assert before.stdout.startswith("OK shop jobs: 3 of 3 jobs ok in namespace shop of default/global.")
+    assert (after.returncode, json.loads(after.stdout)["reason"]) == (1, "given_up")
 
 
 UNRESOLVED = """

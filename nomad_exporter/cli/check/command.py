@@ -42,7 +42,7 @@ QUESTIONS = (*AGENT_QUESTIONS, JOBS_QUESTION)
 MAX_TIMEOUT = 60.0
 
 JOBS_TIMEOUT = 30.0
-"""The default timeout of ``check jobs``. Each service takes a request, and 10,000 requests take about this long."""
+"""The default timeout of ``check jobs``. Each service takes a request, so the timeout of one poll is too short."""
 
 _SINGLE_POLL: Mapping[str, Any] = {
     "interval": 3600.0,

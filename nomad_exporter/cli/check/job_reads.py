@@ -31,6 +31,8 @@ OUT_OF_TIME = Failure(
     remedy="Raise --timeout, add --wait, or check fewer jobs with --namespace or --job.",
 )
 
+_TIMEOUT_REMEDY = "Check the load of the agent and of its leader, or raise --timeout."
+
 
 @dataclass(frozen=True, slots=True)
 class JobsRead:
@@ -71,19 +73,28 @@ class JobReader:
         jobs = previous
         unread_before: int | None = None
         while True:
-            outcome = read_jobs(options, send, self.clock, min(READ_SECONDS, deadline.since(self.clock())), jobs)
-            is_out_of_time = deadline.since(self.clock()) < MIN_READ_SECONDS
+            began = self.clock()
+            outcome = read_jobs(options, send, self.clock, min(READ_SECONDS, deadline.since(began)), jobs)
+            seconds_left = deadline.since(self.clock())
+            is_out_of_time = seconds_left < MIN_READ_SECONDS
             if isinstance(outcome, Failure):
+                if not is_out_of_time or outcome.reason is not FailureReason.TIMEOUT:
+                    return outcome
                 # A job that this attempt has already found broken is a better answer than a timeout.
-                if jobs and unread_before and is_out_of_time:
+                if jobs and unread_before:
                     return replace(jobs, failure=OUT_OF_TIME)
-                return outcome
+                return replace(outcome, remedy=_TIMEOUT_REMEDY)
             jobs = outcome
             unread = sum(1 for key, job in jobs.by_key.items() if not job.is_read and options.selects(key))
-            if unread == 0 or (unread_before is not None and unread >= unread_before):
+            if unread == 0:
                 return jobs
-            if is_out_of_time:
+            has_stalled = unread_before is not None and unread >= unread_before
+            # A read with little time spends all of it on the lists, and gets to no single job.
+            was_too_short = seconds_left < self.clock().since(began)
+            if is_out_of_time or (has_stalled and was_too_short):
                 return replace(jobs, failure=jobs.failure or OUT_OF_TIME)
+            if has_stalled:
+                return jobs
             unread_before = unread
 
     def _options(self, agent: Snapshot) -> JobOptions:

@@ -44,6 +44,9 @@ from nomad_exporter.verdicts.reasons import Question
 SEARCH_SHARE = 0.5
 """The largest share of an attempt's time that finding the agents may take. The reads get the rest."""
 
+JUDGING_SHARE = 0.05
+"""The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""
+
 _OBSTACLE_REMEDIES: Mapping[Obstacle, str] = {
     Obstacle.PERMISSION: "Set --nomad.token-file or NOMAD_TOKEN to a valid token that has the capabilities list-jobs "
     "and read-job-scaling; see docs/jobs.md.",
@@ -107,7 +110,7 @@ class JobsCheck:
 
     def attempt(self, seconds: float) -> JobsReport:
         """Return the report on the jobs as they are now, within ``seconds``."""
-        deadline = self._clock() + seconds
+        deadline = self._clock() + seconds * (1 - JUDGING_SHARE)
         if not self._can_reuse_agents():
             self._regions = self._find_regions(min(self._poll_timeout, seconds * SEARCH_SHARE))
             self._reads = {}

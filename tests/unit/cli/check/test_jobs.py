@@ -273,6 +273,20 @@ def test_lack_of_time_is_named_and_the_next_attempt_goes_on(nomad: Nomad) -> Non
     assert check.attempt(5.0).answer.ok
 
 
+def test_read_that_gets_no_further_than_the_lists_is_a_lack_of_time(nomad: Nomad) -> None:
+    put_services(nomad, 120)
+    nomad.jobs.seconds_per_request = 1.0
+
+    # The first read takes eight seconds. The second read has 2.6 seconds, and spends two of them on the indexes.
+    assert nomad.check(S1).attempt(11.16).answer.remedy.startswith("Raise --timeout")
+
+
+def test_timeout_at_the_deadline_names_the_option_of_the_command(nomad: Nomad) -> None:
+    nomad.jobs.seconds_per_request = 5.0
+
+    assert nomad.check(S1).attempt(5.0).answer.remedy.endswith("or raise --timeout.")
+
+
 def test_broken_job_is_a_no_although_the_time_runs_out(nomad: Nomad) -> None:
     put_services(nomad, 120)
     nomad.jobs.put("payments", summary={}, Status="dead")
