@@ -64,9 +64,11 @@ def read_details(
 def _read_deployments(
     session: Session, index: int | None, namespaces: frozenset[str], previous: Deployments
 ) -> Deployments | Failure:
-    if index is not None and index == previous.index and namespaces == previous.namespaces:
+    now = session.began.wall
+    is_unchanged = index is not None and index == previous.index and namespaces == previous.namespaces
+    if is_unchanged and now < previous.valid_until:
         return previous
-    return session.get(deployments_request(namespaces, previous, session.began.wall))
+    return session.get(deployments_request(namespaces, previous, now))
 
 
 def _read_placement_reasons(session: Session) -> PlacementReasons:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+import math
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -22,6 +23,12 @@ _NOT_FINISHED = 'Status != "successful" and Status != "cancelled"'
 
 DEPLOYMENTS_INDEX = Request(f"{_PATH}?namespace=*&per_page=1", Capability.READ_JOB, decode_index)
 """The Raft index of all deployments. The request is denied only if the token has ``read-job`` in no namespace."""
+
+FAILURE_SECONDS = 3600.0
+"""How long a failed deployment is remembered after its last change, even if Nomad has collected it as garbage.
+
+Nomad is meant to keep it that long. Some versions, such as 1.11.3, collect it within five minutes.
+"""
 
 _STATUSES = {
     "initializing": DeploymentStatus.RUNNING,
@@ -50,6 +57,10 @@ class Deployments:
     """The newest deployment of each job, among those that have neither succeeded nor been cancelled."""
 
     by_job: Mapping[JobKey, ListedDeployment] = field(default_factory=dict)
+    failures: Mapping[JobKey, ListedDeployment] = field(default_factory=dict)
+    """The newest failed deployment of each job. It is also here while the rollback is the job's newest deployment."""
+    valid_until: float = math.inf
+    """The Unix time at which a remembered failure expires."""
     index: int | None = None
     namespaces: frozenset[str] = frozenset()
     """The namespaces in which the token was known to have ``read-job`` when the list was read."""
@@ -108,9 +119,27 @@ _BODY = Decoder(list[_Entry])
 def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply: Reply) -> Deployments:
     entries = [entry for entry in _BODY.decode(reply.body) if entry.status in _STATUSES]
     entries.sort(key=lambda entry: entry.create_index)
-    newest = {job_key(entry.namespace, entry.job_id): entry for entry in entries}
-    by_job = {key: _listed(entry, previous.by_job.get(key), now) for key, entry in newest.items()}
-    return Deployments(by_job=by_job, index=decode_index(reply), namespaces=namespaces)
+    failed_entries = [entry for entry in entries if entry.status == "failed"]
+    failures = _newest_by_job(failed_entries, previous.failures, now)
+    remembered = {key: old for key, old in previous.failures.items() if key not in failures and now < _expiry(old)}
+    return Deployments(
+        by_job={**remembered, **_newest_by_job(entries, previous.by_job, now)},
+        failures={**remembered, **failures},
+        valid_until=min(map(_expiry, remembered.values()), default=math.inf),
+        index=decode_index(reply),
+        namespaces=namespaces,
+    )
+
+
+def _newest_by_job(
+    oldest_first: Iterable[_Entry], before: Mapping[JobKey, ListedDeployment], now: float
+) -> dict[JobKey, ListedDeployment]:
+    newest = {job_key(entry.namespace, entry.job_id): entry for entry in oldest_first}
+    return {key: _listed(entry, before.get(key), now) for key, entry in newest.items()}
+
+
+def _expiry(failure: ListedDeployment) -> float:
+    return failure.deployment.last_change + FAILURE_SECONDS
 
 
 def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> ListedDeployment:
@@ -151,7 +180,7 @@ def _awaits_promotion(groups: Collection[_GroupState]) -> bool:
 def _last_change(entry: _Entry, before: ListedDeployment | None, now: float) -> float:
     if entry.modify_time > 0:
         return to_seconds(entry.modify_time)
-    # Before Nomad 1.9.2, a deployment has no times.
+    # Before Nomad 1.9.2, a deployment has no times. Some later versions erase the time when it fails.
     if before and before.modify_index == entry.modify_index:
         return before.deployment.last_change
     return now

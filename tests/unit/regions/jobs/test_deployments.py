@@ -2,6 +2,7 @@
 
 import pytest
 
+from nomad_exporter.regions.jobs.endpoints.deployments import FAILURE_SECONDS
 from tests.support.job_server import START
 
 ROLLING_BACK = "Failed due to progress deadline - rolling back to job version 0"
@@ -46,6 +47,17 @@ def test_rollback_lasts_until_a_user_changes_the_job(server):
     server.deploy("web", "successful")
     assert server.read_job("web").deployment.status == "rolled_back"
     server.put("web", JobModifyIndex=server.index + 1)
+    assert server.read_job("web").deployment is None
+
+
+def test_rollback_that_nomad_collects_early_is_remembered_for_an_hour(server):
+    server.deploy("web", "failed", StatusDescription=ROLLING_BACK)
+    server.put("web", JobModifyIndex=server.deployments_index)
+    server.deploy("web", "running")
+    server.read()
+    server.deployments.clear()
+    server.deployments_index += 1
+    assert server.read_job("web", after=FAILURE_SECONDS - 1).deployment.status == "rolled_back"
     assert server.read_job("web").deployment is None
 
 
