@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from nomad_exporter.regions.jobs.details import Details
 from nomad_exporter.regions.jobs.endpoints.fields import shown
 from nomad_exporter.regions.jobs.endpoints.job_list import JobList, ListedJob, Summary
+from nomad_exporter.regions.jobs.endpoints.scale import GroupScale, Scale
 from nomad_exporter.regions.jobs.model import Group, Job, JobKey, JobKind, PlacementReason
 from nomad_exporter.regions.jobs.outcomes import has_mixed_results, outcome_of
 from nomad_exporter.regions.jobs.runs import Earlier, sum_up_runs
@@ -98,7 +99,6 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     if scale is None:
         groups = tuple(replace(_group(name, [listed], answers), running=None) for name in sorted(listed.summaries))
         return replace(job, groups=groups, is_read=False)
-    # The names come from the counts, because the summaries keep groups that the job no longer has.
     groups = tuple(
         replace(
             _group(name, [listed], answers),
@@ -106,10 +106,21 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
             running=counts.running,
             unhealthy=counts.unhealthy,
         )
-        for name, counts in sorted(scale.groups.items())
+        for name, counts in _expected_groups(listed, scale)
     )
     deployment = answers.details.deployments.of(listed) if job.has_details else None
     return replace(job, groups=groups, deployment=deployment)
+
+
+def _expected_groups(listed: ListedJob, scale: Scale) -> list[tuple[str, GroupScale]]:
+    """Return the counts of the groups that should run, with their names."""
+    # The names come from the counts, because the summaries keep groups that the job no longer has.
+    groups = sorted(scale.groups.items())
+    if listed.kind is not JobKind.SYSTEM or not any(counts.running for _, counts in groups):
+        return groups
+    # A system job can have a group for a kind of client that the cluster lacks, such as Windows.
+    never_placed = {name for name, summary in listed.summaries.items() if summary == _NO_ALLOCATIONS}
+    return [(name, counts) for name, counts in groups if counts.running or name not in never_placed]
 
 
 def _wanted(kind: JobKind, desired: int) -> int | None:

@@ -3,7 +3,7 @@
 import pytest
 
 from nomad_exporter.nomad.reply import Reply
-from tests.support.job_server import CORE, allocation
+from tests.support.job_server import CORE, allocation, json_reply
 
 
 def put_mixed_batch(server):
@@ -86,3 +86,15 @@ def test_failures_in_the_summary_prove_no_missing_node(server):
 def test_system_job_has_a_wanted_count_only_if_it_is_scaled_to_zero(server, count, wanted):
     server.put("logs", Type="system", wanted=count)
     assert server.read_job("logs").groups[0].wanted == wanted
+
+
+@pytest.mark.parametrize(
+    ("running", "windows_summary", "groups"),
+    [(1, {}, ["app"]), (1, {"Failed": 1}, ["app", "windows"]), (0, {}, ["app", "windows"])],
+)
+def test_running_system_job_may_have_a_group_that_no_client_has_ever_matched(server, running, windows_summary, groups):
+    server.token = {"*": CORE}
+    server.put("logs", Type="system")["JobSummary"]["Summary"]["windows"] = windows_summary
+    counts = {"app": {"Desired": 1, "Running": running}, "windows": {"Desired": 1, "Running": 0}}
+    server.faults["/scale"] = json_reply({"TaskGroups": counts})
+    assert [group.name for group in server.read_job("logs").groups] == groups
