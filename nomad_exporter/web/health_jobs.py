@@ -8,10 +8,10 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.jobs.region import RegionJobs
-from nomad_exporter.verdicts.jobs.report import report_jobs
-from nomad_exporter.verdicts.jobs.report_entries import Reason, SelectionReason
-from nomad_exporter.verdicts.jobs.report_output import jobs_to_dict
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection, select_jobs
+from nomad_exporter.verdicts.jobs.report.answer import report_jobs
+from nomad_exporter.verdicts.jobs.report.entries import Reason, SelectionReason
+from nomad_exporter.verdicts.jobs.report.output import jobs_to_dict
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION, VerdictReason
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.site import Site

@@ -29,8 +29,8 @@ from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.jobs.region import GapReason
-from nomad_exporter.verdicts.jobs.report_entries import SelectionReason
-from nomad_exporter.verdicts.jobs.report_survey import Aspect
+from nomad_exporter.verdicts.jobs.report.entries import SelectionReason
+from nomad_exporter.verdicts.jobs.report.survey import Aspect
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.state import VoterHealth

@@ -23,9 +23,9 @@ from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.jobs.report import JobsReport, report_jobs
-from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines
-from nomad_exporter.verdicts.jobs.report_selection import select_jobs
+from nomad_exporter.verdicts.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines
+from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.text_output import format_lines
 from nomad_exporter.verdicts.thresholds import Thresholds

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.cli.check.job_regions import MAX_CLIENTS, choose_candidates
-from nomad_exporter.cli.check.jobs import JobsCheck
+from nomad_exporter.cli.check.jobs.regions import MAX_CLIENTS, choose_candidates
+from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.discovery.trust import Seed
@@ -19,9 +19,9 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.verdicts.jobs.report import JobsReport
-from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines
-from nomad_exporter.verdicts.jobs.report_selection import select_jobs
+from nomad_exporter.verdicts.jobs.report.answer import JobsReport
+from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines
+from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED
 from tests.support.clusters import pass_time

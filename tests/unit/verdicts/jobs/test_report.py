@@ -12,10 +12,10 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.regions.jobs.model import DeploymentStatus, Job, JobKind
 from nomad_exporter.verdicts.jobs.region import SWITCHED_OFF, GapReason, JobsGap, RegionJobs
-from nomad_exporter.verdicts.jobs.report import JobsReport, report_jobs
-from nomad_exporter.verdicts.jobs.report_entries import MAX_ENTRIES
-from nomad_exporter.verdicts.jobs.report_output import format_jobs_lines, jobs_to_dict
-from nomad_exporter.verdicts.jobs.report_selection import select_jobs
+from nomad_exporter.verdicts.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES
+from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines, jobs_to_dict
+from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from tests.support.job_reports import PAYMENTS, deployed, periodic, region_of, service
 from tests.support.work import work
 

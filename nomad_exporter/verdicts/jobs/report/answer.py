@@ -16,15 +16,15 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import list_known
 from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
-from nomad_exporter.verdicts.jobs.report_entries import MAX_ENTRIES, Entry, SelectionReason, gap_entry, job_entry
-from nomad_exporter.verdicts.jobs.report_messages import (
+from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES, Entry, SelectionReason, gap_entry, job_entry
+from nomad_exporter.verdicts.jobs.report.messages import (
     describe_counts,
     describe_limits,
     describe_namespaces,
     describe_regions,
 )
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection, PlacedJob, find_job
-from nomad_exporter.verdicts.jobs.report_survey import Survey, survey_jobs
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection, PlacedJob, find_job
+from nomad_exporter.verdicts.jobs.report.survey import Survey, survey_jobs
 from nomad_exporter.verdicts.jobs.states import Condition
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import SEVERITY, CheckState

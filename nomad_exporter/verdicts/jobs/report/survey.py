@@ -10,8 +10,8 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
 from nomad_exporter.regions.jobs.model import JobKind
 from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.verdicts.jobs.report_entries import MAX_ENTRIES
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection, PlacedJob, seen_namespaces, tally_selected
+from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection, PlacedJob, seen_namespaces, tally_selected
 from nomad_exporter.verdicts.jobs.states import Condition
 from nomad_exporter.verdicts.jobs.tally import Tally, severity_rank
 from nomad_exporter.verdicts.jobs.verdict import JudgedJobs

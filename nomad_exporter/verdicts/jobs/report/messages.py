@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.regions.jobs.model import DeploymentStatus
-from nomad_exporter.verdicts.jobs.report_entries import gap_entry, job_name, region_name
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection
-from nomad_exporter.verdicts.jobs.report_survey import Aspect, Survey
+from nomad_exporter.verdicts.jobs.report.entries import gap_entry, job_name, region_name
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection
+from nomad_exporter.verdicts.jobs.report.survey import Aspect, Survey
 from nomad_exporter.verdicts.jobs.states import Condition
 
 _ASPECTS: Mapping[Aspect, str] = {

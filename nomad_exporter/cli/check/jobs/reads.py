@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
-from nomad_exporter.cli.check.job_regions import Access, is_server
+from nomad_exporter.cli.check.jobs.regions import Access, is_server
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.regions.jobs.model import Jobs
 from nomad_exporter.regions.jobs.options import JobOptions
 from nomad_exporter.regions.jobs.source import read_jobs
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection
 
 MAX_AGENTS = 3
 """How many agents of a region are asked in turn."""

@@ -11,7 +11,7 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.jobs.model import Deployment, Group, JobKind
 from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap
-from nomad_exporter.verdicts.jobs.report_selection import PlacedJob
+from nomad_exporter.verdicts.jobs.report.selection import PlacedJob
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.jobs.tally import IDLE_STATES
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob

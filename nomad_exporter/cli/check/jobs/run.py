@@ -14,8 +14,8 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.budget import plan_budget, polling_seconds
 from nomad_exporter.cli.check.collect import Collector
-from nomad_exporter.cli.check.job_reads import OUT_OF_TIME, JobReader, JobsRead
-from nomad_exporter.cli.check.job_regions import (
+from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
+from nomad_exporter.cli.check.jobs.regions import (
     SOURCES,
     Access,
     choose_candidates,
@@ -37,8 +37,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.regions.jobs.model import Obstacle
 from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
 from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
-from nomad_exporter.verdicts.jobs.report import JobsReport, report_jobs
-from nomad_exporter.verdicts.jobs.report_selection import JobSelection
+from nomad_exporter.verdicts.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.verdicts.jobs.report.selection import JobSelection
 from nomad_exporter.verdicts.reasons import Question
 
 SEARCH_SHARE = 0.5

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from nomad_exporter.base.text import MAX_KNOWN, format_list
-from nomad_exporter.verdicts.jobs.report import JobsReport
-from nomad_exporter.verdicts.jobs.report_entries import MAX_ENTRIES, Entry, deployment_details, job_labels
-from nomad_exporter.verdicts.jobs.report_survey import Survey
+from nomad_exporter.verdicts.jobs.report.answer import JobsReport
+from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES, Entry, deployment_details, job_labels
+from nomad_exporter.verdicts.jobs.report.survey import Survey
 from nomad_exporter.verdicts.jobs.states import Condition
 from nomad_exporter.verdicts.jobs.texts import without_first_look
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION

@@ -1,0 +1,1 @@
+"""The command ``check jobs``. ``run.py`` has its steps."""
