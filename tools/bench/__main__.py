@@ -18,7 +18,7 @@ from statistics import median
 
 import trustme
 
-from tools.bench import fleet, serving
+from tools.bench import fleet, job_cost, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
@@ -92,6 +92,26 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
         return repeat(measurements, repeats)
 
 
+def measure_jobs(sizes: Sequence[int], repeats: int) -> Table:
+    """Measure exporters whose jobs are at rest or change, all at the same time."""
+    loads = [job_cost.Load(size, changes) for size in sizes for changes in (0, job_cost.CHANGES_PER_SECOND)]
+    table = defaultdict(list)
+    with job_cost.running_together(SERVER, loads) as setups:
+        for _ in range(repeats):
+            before = _ticks()
+            rows = job_cost.measure_costs(setups)
+            stolen = _stolen_since(before)
+            for name, figures in rows.items():
+                table[name].append({**figures, **stolen})
+    return table
+
+
+def measure_job_probes(sizes: Sequence[int], repeats: int) -> Table:
+    """Measure the probes of an exporter without jobs, and of exporters whose jobs change."""
+    loads = [job_cost.WITHOUT_JOBS, *(job_cost.Load(size, job_cost.CHANGES_PER_SECOND) for size in sizes)]
+    return repeat({str(load): partial(job_cost.measure_probes, SERVER, load) for load in loads}, repeats)
+
+
 def _certificates(folder: Path) -> tuple[Path, Path]:
     """Write a CA, and a certificate with its key for all agents; return the files."""
     made, files = trustme.CA(), (folder / "ca.pem", folder / "agent.pem")
@@ -105,15 +125,16 @@ def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> T
     table = defaultdict(list)
     for _ in range(repeats):
         for name, measure in measurements.items():
-            table[name].append(_with_stolen_time(measure))
+            before = _ticks()
+            figures = measure()
+            table[name].append({**figures, **_stolen_since(before)})
     return table
 
 
-def _with_stolen_time(measure: Callable[[], Figures]) -> Figures:
-    """Return the figures, and the share of the CPU time that a virtual machine's host gave to others meanwhile."""
-    before, figures, after = _ticks(), measure(), _ticks()
-    busy, stolen = (new - old for new, old in zip(after, before, strict=True))
-    return {**figures, "stolen %": 100 * stolen / (busy + stolen)}
+def _stolen_since(before: tuple[int, int]) -> Figures:
+    """Return the share of the CPU time that a virtual machine's host has given to others since ``before``."""
+    busy, stolen = (new - old for new, old in zip(_ticks(), before, strict=True))
+    return {"stolen %": 100 * stolen / (busy + stolen)}
 
 
 def _ticks() -> tuple[int, int]:
@@ -141,6 +162,14 @@ def _number(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{value:.2g}"
 
 
+def replace_tables(page: str, tables: Sequence[str]) -> str:
+    """Return ``page`` with new Markdown tables after its ``MARK``. Keep the old tables that have other titles."""
+    above, mark, below = page.partition(MARK)
+    old_tables = [table for table in below.strip().split("\n\n") if table]
+    by_title = {table.split("|")[1]: table for table in (*old_tables, *tables)}
+    return above + mark + "".join(f"\n{table}\n" for table in by_title.values())
+
+
 def _has(program: str) -> bool:
     """Return whether a program is installed, and print if it is not."""
     return bool(shutil.which(program)) or bool(print(f"{program} is not installed: left out\n"))
@@ -153,16 +182,7 @@ def _build(text: str) -> Path:
     return Path(text)
 
 
-def main() -> None:
-    """Measure what the arguments select, and print the tables."""
-    parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
-    parser.add_argument("--repeats", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
-    parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
-    parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
-    parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
-    parser.add_argument("--write", type=Path, help="page whose tables are replaced")
-    arguments = parser.parse_args()
+def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         tables = {"Response": measure_pages(arguments.repeats, folder, arguments.other)} if _has("wrk") else {}
@@ -170,11 +190,28 @@ def main() -> None:
         tables["Clients"] = measure_polls(
             arguments.clients, arguments.repeats, arguments.seconds, folder, arguments.other
         )
-    text = "\n\n".join(to_markdown(title, table) for title, table in tables.items())
-    print(text)
+    return tables
+
+
+def main() -> None:
+    """Measure what the arguments select, and print the tables."""
+    parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
+    parser.add_argument("--repeats", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
+    parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
+    parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
+    parser.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
+    parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
+    parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
+    parser.add_argument("--write", type=Path, help="page whose tables are replaced")
+    arguments = parser.parse_args()
+    tables = {} if arguments.only_jobs else _measure_agent_tables(arguments)
+    tables["Jobs"] = measure_jobs(arguments.jobs, arguments.repeats)
+    tables["Probes with jobs"] = measure_job_probes(arguments.jobs, arguments.repeats)
+    texts = [to_markdown(title, table) for title, table in tables.items()]
+    print("\n\n".join(texts))
     if arguments.write:
-        above, mark, _ = arguments.write.read_text().partition(MARK)
-        arguments.write.write_text(f"{above}{mark}\n{text}\n")
+        arguments.write.write_text(replace_tables(arguments.write.read_text(), texts))
     if arguments.json:
         arguments.json.write_text(json.dumps(tables, indent=1))
 

@@ -66,7 +66,7 @@ def measure_fleet(
         list_bytes = count_list_bytes() - list_bytes_before
         took = time.monotonic() - measured_since
         last, _ = _scrape(exporter.url)
-        with _probing(exporter.url, probed_agent) as probes:
+        with probing(f"{exporter.url}/health/live?agent={probed_agent}") as probes:
             scrapes = [_scrape(exporter.url)[1] for _ in range(SCRAPES)]
             time.sleep(seconds)
     if b'reason="other_agent"' in gzip.decompress(last):
@@ -77,10 +77,10 @@ def measure_fleet(
         "polls/s": polls / took,
         "CPU ms/poll": 1000 * (after.cpu - before.cpu) / max(polls, 1),
         "cores": (after.cpu - before.cpu) / took,
-        "late p50 ms": 1000 * _percentile(lateness, 0.5),
-        "late p99 ms": 1000 * _percentile(lateness, 0.99),
-        "scrape s": _percentile(scrapes, 0.5),
-        "probe p99 ms": 1000 * _percentile(probes, 0.99),
+        "late p50 ms": 1000 * percentile(lateness, 0.5),
+        "late p99 ms": 1000 * percentile(lateness, 0.99),
+        "scrape s": percentile(scrapes, 0.5),
+        "probe p99 ms": 1000 * percentile(probes, 0.99),
         "probe max ms": 1000 * max(probes),
         "RSS MB": after.rss_mb,
         "ready s": ready,
@@ -100,15 +100,15 @@ def measure_requests(port: int, number: int = 2000) -> Figures:
 
 
 @contextmanager
-def _probing(url: str, agent: str) -> Iterator[list[float]]:
-    """Probe an agent in a thread within the block; return the list of the seconds that each probe takes."""
+def probing(url: str) -> Iterator[list[float]]:
+    """Probe ``url`` in a thread within the block; return the list of the seconds that each probe takes."""
     probes: list[float] = []
     is_over = threading.Event()
 
     def probe() -> None:
         session = requests.Session()
         while not is_over.wait(PROBE_SECONDS):
-            probes.append(session.get(f"{url}/health/live?agent={agent}", timeout=60).elapsed.total_seconds())
+            probes.append(session.get(url, timeout=60).elapsed.total_seconds())
 
     thread = threading.Thread(target=probe)
     thread.start()
@@ -131,5 +131,6 @@ def _values(page: bytes, family: str) -> Sequence[float]:
     return [float(value) for value in found]
 
 
-def _percentile(values: Sequence[float], share: float) -> float:
+def percentile(values: Sequence[float], share: float) -> float:
+    """Return the value below which ``share`` of the values lie."""
     return sorted(values)[int(len(values) * share)]

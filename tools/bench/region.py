@@ -7,17 +7,14 @@ import json
 import math
 import threading
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from functools import lru_cache
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl
 
 from tests.support.recordings import situation
-from tools.bench.fleet import on_core
 from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import Figures, measure_fleet
+from tools.bench.server import GZIP_LEVEL, Server, format_response
 
 CHURN_SECONDS = 5.0
 """How often nodes are replaced."""
@@ -31,18 +28,15 @@ FIRST_INDEX = 2_000_000
 ALLOCATION_UPDATES_PER_SECOND = 100
 """How fast the index of the list moves. In Nomad, each update of an allocation moves it, although no node changes."""
 
-GZIP_LEVEL = 6
-"""The default level of Go, which Nomad uses."""
 
-
-class Region(ThreadingHTTPServer):
+class Region(Server):
     """The seed. It has ``size`` nodes, which listen on ``port``. Every ``CHURN_SECONDS``, it replaces ``churn`` nodes.
 
     ``list_bytes`` counts the bytes of all its responses about the list of nodes, headers included.
     """
 
     def __init__(self, recording: str, port: int, size: int, churn: int) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+        super().__init__()
         self.list_bytes = 0
         self._lock = threading.Lock()
         self._size = size
@@ -64,7 +58,7 @@ class Region(ThreadingHTTPServer):
         """Return the whole response to ``GET target``."""
         path, _, query = target.partition("?")
         if path != "/v1/nodes":
-            return _format_response(self._bodies[target], {})
+            return format_response(self._bodies[target], {})
         response = self._list_nodes(dict(parse_qsl(query)), accepts_gzip)
         with self._lock:
             self.list_bytes += len(response)
@@ -85,7 +79,7 @@ class Region(ThreadingHTTPServer):
             headers["X-Nomad-NextToken"] = str(end)
         if accepts_gzip:
             headers["Content-Encoding"] = "gzip"
-        return _format_response(_page(numbers, accepts_gzip), headers)
+        return format_response(_page(numbers, accepts_gzip), headers)
 
 
 # Cached, because this server shares its core with the fleet and the probes. Compression would delay both.
@@ -97,42 +91,16 @@ def _page(numbers: tuple[int, ...], is_compressed: bool) -> bytes:
     return body
 
 
-def _format_response(body: bytes, headers: dict[str, str]) -> bytes:
-    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-    return b"HTTP/1.1 200 OK\r\n%bContent-Length: %d\r\n\r\n%b" % (lines.encode(), len(body), body)
-
-
-class _Handler(BaseHTTPRequestHandler):
-    server: Region
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_GET(self) -> None:
-        accepts_gzip = "gzip" in self.headers.get("Accept-Encoding", "")
-        self.wfile.write(self.server.respond(self.path, accepts_gzip=accepts_gzip))
-
-
-@contextmanager
-def running_region(recording: str, port: int, size: int, churn: int) -> Iterator[Region]:
-    """Run a ``Region`` on the second core within the block."""
-    for number in range(size):
-        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
-    with Region(recording, port, size, churn) as region:
-        with on_core(1):
-            threading.Thread(target=region.serve_forever, daemon=True).start()
-        try:
-            yield region
-        finally:
-            region.shutdown()
-
-
 def measure_discovered(
     recording: str, port: int, size: int, churn: int, folder: Path, seconds: float, build: Path | None = None
 ) -> Figures:
     """Return the figures of a discovered fleet. ``seconds`` is rounded up to whole intervals of discovery."""
-    with running_region(recording, port, size, churn) as region:
+    for number in range(size):
+        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
+    region = Region(recording, port, size, churn)
+    with region.running():
         config = folder / "discover.yml"
-        config.write_text(json.dumps({"discover": [{"address": f"http://127.0.0.1:{region.server_port}"}]}))
+        config.write_text(json.dumps({"discover": [{"address": region.url}]}))
         return measure_fleet(
             config,
             math.ceil(seconds / DISCOVERY_SECONDS) * DISCOVERY_SECONDS,

@@ -1,0 +1,214 @@
+"""What jobs cost, beside the same exporter without jobs."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+import signal
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
+from http.client import HTTPConnection
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+from tests.support.exporter import Exporter, running
+from tools.bench.fleet import on_core
+from tools.bench.jobs_server import JobsServer
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, percentile, probing
+
+CHANGES_PER_SECOND = 10
+
+JOBS_INTERVAL = 30.0
+"""The default interval between reads of jobs."""
+
+SHORT_INTERVAL = 5.0
+"""The interval between reads while the exporter is probed, and at its start, when 10,000 jobs need several reads."""
+
+SCRAPES = 4
+"""The scrapes of one measurement. Their intervals add up to whole intervals of all polls."""
+
+PROBED_READS = 2
+
+_SCRAPE_HEADERS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
+
+
+@dataclass(frozen=True)
+class Load:
+    """The jobs of a region. Without jobs, the exporter does not ask for them."""
+
+    jobs: int = 0
+    changes_per_second: int = 0
+
+    def __str__(self) -> str:
+        if not self.jobs:
+            return "without jobs"
+        if not self.changes_per_second:
+            return f"{self.jobs:,}, at rest"
+        return f"{self.jobs:,}, {self.changes_per_second} changes a second"
+
+
+WITHOUT_JOBS = Load()
+
+
+@dataclass(frozen=True)
+class Setup:
+    """An exporter, the server that only this exporter monitors, and the connection of its scrapes."""
+
+    load: Load
+    server: JobsServer
+    exporter: Exporter
+    connection: HTTPConnection
+    config: Path
+
+    def scrape(self) -> bytes:
+        """Scrape as Prometheus does, and return the compressed body."""
+        self.connection.request("GET", "/metrics", headers=_SCRAPE_HEADERS)
+        return self.connection.getresponse().read()
+
+    def has_read_all_jobs(self) -> bool:
+        """Return whether every job has a verdict, and no poll fails."""
+        page = gzip.decompress(self.scrape())
+        if re.search(rb"\nnomad_exporter_poll_failing{.*} 1\n", page) or b'state="unread"' in page:
+            return False
+        return page.count(b"\nnomad_job_state{") == self.load.jobs
+
+    def check(self) -> None:
+        """Raise an error if the exporter has not done all its work, which would make its cost look low."""
+        if not self.has_read_all_jobs():
+            raise RuntimeError(f"the exporter has not read all jobs ({self.load}): {self.exporter.log[-5:]}")
+
+
+@contextmanager
+def _started(recording: str, load: Load) -> Iterator[Setup]:
+    """Run a setup with ``SHORT_INTERVAL`` within the block, which begins when all jobs have been read."""
+    with ExitStack() as stack:
+        server = JobsServer(recording, load.jobs, load.changes_per_second)
+        stack.enter_context(server.running())
+        config = Path(stack.enter_context(TemporaryDirectory()), "config.yml")
+        _write_config(config, load, SHORT_INTERVAL)
+        with on_core(0):
+            exporter = stack.enter_context(running("--config.file", str(config), "--nomad.address", server.url))
+        connection = stack.enter_context(closing(HTTPConnection(exporter.url.removeprefix("http://"), timeout=60)))
+        setup = Setup(load, server, exporter, connection, config)
+        deadline = time.monotonic() + MAX_READY_SECONDS
+        while not setup.has_read_all_jobs() and time.monotonic() < deadline:
+            time.sleep(1)
+        setup.check()
+        connection.close()  # The next scrape opens a new connection. This one could be idle for too long.
+        yield setup
+
+
+def _write_config(file: Path, load: Load, interval: float) -> None:
+    file.write_text(json.dumps({"poll": {"jobs": bool(load.jobs), "jobs_interval": f"{interval:g}s"}}))
+
+
+@contextmanager
+def running_together(recording: str, loads: Sequence[Load]) -> Iterator[Sequence[Setup]]:
+    """Run a setup for each load at the default intervals within the block. A reference without jobs comes first."""
+    with ExitStack() as stack:
+        setups = []
+        for load in (WITHOUT_JOBS, *loads):
+            setup = stack.enter_context(_started(recording, load))
+            _write_config(setup.config, load, JOBS_INTERVAL)
+            setup.exporter.process.send_signal(signal.SIGHUP)
+            setups.append(setup)
+        # The first read after the reload finds the changes of less than a whole interval.
+        _scrape_in_turn(setups, round(JOBS_INTERVAL / INTERVAL))
+        yield setups
+
+
+def measure_costs(setups: Sequence[Setup]) -> Mapping[str, Figures]:
+    """Return the figures of all setups, which are measured at the same time, with ratios to the first setup."""
+    before = [_usage(setup) for setup in setups]
+    scrapes = _scrape_in_turn(setups, SCRAPES)
+    after = [_usage(setup) for setup in setups]
+    costs = [
+        _Cost(
+            cpu_seconds=(last.cpu_seconds - first.cpu_seconds) / SCRAPES,
+            sent_bytes=(last.sent_bytes - first.sent_bytes) / SCRAPES,
+            scrape_seconds=median(seconds),
+            peak_bytes=last.peak_bytes,
+        )
+        for first, last, seconds in zip(before, after, scrapes, strict=True)
+    ]
+    for setup in setups:
+        setup.check()
+    return {str(setup.load): _figures(cost, costs[0]) for setup, cost in zip(setups, costs, strict=True)}
+
+
+def _scrape_in_turn(setups: Sequence[Setup], rounds: int) -> list[list[float]]:
+    """Scrape each setup once in each of ``rounds`` intervals. Return the seconds of the scrapes of each setup."""
+    durations: list[list[float]] = [[] for _ in setups]
+    due = time.monotonic()
+    with on_core(1):
+        for _ in range(rounds):
+            for setup, own_durations in zip(setups, durations, strict=True):
+                began = time.monotonic()
+                setup.scrape()
+                own_durations.append(time.monotonic() - began)
+                due += INTERVAL / len(setups)
+                time.sleep(max(due - time.monotonic(), 0))
+    return durations
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Usage:
+    """What a setup has used since its start."""
+
+    cpu_seconds: float
+    sent_bytes: int
+    peak_bytes: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Cost:
+    """What a setup uses in one interval."""
+
+    cpu_seconds: float
+    sent_bytes: float
+    scrape_seconds: float
+    peak_bytes: int
+
+
+def _usage(setup: Setup) -> _Usage:
+    pid = setup.exporter.process.pid
+    # This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms, or lack the ended threads.
+    cpu_clock = (~pid << 3) | 2
+    peak = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    assert peak
+    return _Usage(
+        cpu_seconds=time.clock_gettime(cpu_clock), sent_bytes=setup.server.sent_bytes, peak_bytes=int(peak[1]) * 1024
+    )
+
+
+def _figures(cost: _Cost, reference: _Cost) -> Figures:
+    return {
+        "CPU ms in 15 s": 1000 * cost.cpu_seconds,
+        "of CPU without jobs": cost.cpu_seconds / reference.cpu_seconds,
+        "scrape ms": 1000 * cost.scrape_seconds,
+        "of scrape without jobs": cost.scrape_seconds / reference.scrape_seconds,
+        "kB in 15 s": cost.sent_bytes / 1000,
+        "added MB": (cost.peak_bytes - reference.peak_bytes) / 1e6,
+    }
+
+
+def measure_probes(recording: str, load: Load) -> Figures:
+    """Return how long probes take while the exporter reads all jobs and is scraped every ``SHORT_INTERVAL``."""
+    with _started(recording, load) as setup, on_core(1):
+        url = setup.exporter.url
+        with probing(f"{url}/health/live") as live, probing(f"{url}/health/jobs") as jobs:
+            for _ in range(PROBED_READS):
+                setup.scrape()
+                time.sleep(SHORT_INTERVAL)
+        setup.check()
+    return {
+        "live p50 ms": 1000 * percentile(live, 0.5),
+        "live p99 ms": 1000 * percentile(live, 0.99),
+        "live max ms": 1000 * max(live),
+        "jobs p50 ms": 1000 * percentile(jobs, 0.5),
+        "jobs p99 ms": 1000 * percentile(jobs, 0.99),
+    }

@@ -1,0 +1,56 @@
+"""A recorded server of a region with made-up jobs, which change at a steady rate."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import threading
+import time
+from email.utils import formatdate
+
+from tests.support.recordings import situation
+from tools.bench.jobs import JobsAPI
+from tools.bench.server import GZIP_LEVEL, Server, format_response
+
+
+class JobsServer(Server):
+    """A server with ``size`` jobs and no nodes. ``sent_bytes`` counts all its responses, headers included."""
+
+    def __init__(self, recording: str, size: int, changes_per_second: int) -> None:
+        super().__init__()
+        self.sent_bytes = 0
+        self._lock = threading.Lock()
+        self._api = JobsAPI(size, time.time())
+        self._changes_per_second = changes_per_second
+        self._began = time.monotonic()
+        # Nomad sends no white space, but the recordings have some.
+        self._recorded = {
+            target: json.dumps(json.loads(answer.body), separators=(",", ":")).encode()
+            for target, answer in situation(recording).answers.items()
+            if answer.status == 200
+        }
+
+    def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
+        """Return the whole response to ``GET target``, with the headers that Nomad sends."""
+        headers = {"Content-Type": "application/json", "Vary": "Accept-Encoding", "Date": formatdate(usegmt=True)}
+        body = self._recorded.get(target)
+        if body is None:
+            body, index = self._query_state(target)
+            headers |= {"X-Nomad-Index": str(index), "X-Nomad-Knownleader": "true", "X-Nomad-Lastcontact": "0"}
+        if accepts_gzip:
+            body = gzip.compress(body, GZIP_LEVEL)
+            headers["Content-Encoding"] = "gzip"
+        response = format_response(body, headers)
+        with self._lock:
+            self.sent_bytes += len(response)
+        return response
+
+    def _query_state(self, target: str) -> tuple[bytes, int]:
+        """Make the changes that are due, and return a body with its index."""
+        if target.startswith("/v1/nodes"):
+            return b"[]", 1
+        due = int((time.monotonic() - self._began) * self._changes_per_second)
+        with self._lock:
+            while self._api.changes < due:
+                self._api.change()
+            return self._api.body(target), self._api.index
