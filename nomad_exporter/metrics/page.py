@@ -57,8 +57,11 @@ def render_page(
     return _join(_sections(rendered, agents, clusters, format))
 
 
-def render_regions(listings: Iterable[RenderedListing], format: Format) -> bytes:
-    """Render the series of what the servers know about their regions."""
+def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[bytes]:
+    """Render the series of what the servers know about their regions.
+
+    The parts of the result are not joined, so that the long texts of the listings need not be copied.
+    """
     by_subject: dict[SubjectMetrics[Any, Any], list[RenderedListing]] = {}
     for listing in listings:
         by_subject.setdefault(listing.metrics, []).append(listing)
@@ -66,10 +69,15 @@ def render_regions(listings: Iterable[RenderedListing], format: Format) -> bytes
     for metrics, own_listings in by_subject.items():
         headers = {family.name: format_header(family.header, format) for family in metrics.families}
         regions = [listing.region_chunks for listing in own_listings]
-        items = [chunks for listing in own_listings for chunks in listing.item_chunks.values()]
+        items = [listing.item_texts for listing in own_listings]
         sections += _table_sections(metrics.region_families, regions, headers)
         sections += _table_sections(metrics.item_families, items, headers)
-    return _join(sections)
+    parts = []
+    for header, chunks in sections:
+        texts = [chunk for chunk in chunks if chunk]
+        if texts:
+            parts += [header, *texts]
+    return parts
 
 
 def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[Rendered]], format: Format) -> bytes:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Any
 
 from nomad_exporter.agents.budget import Budget
+from nomad_exporter.metrics.compression import SharedText
 from nomad_exporter.metrics.formats import Chunks, render_table
 from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
 from nomad_exporter.regions.listing import Listing
@@ -22,6 +24,8 @@ class RenderedListing:
     metrics: SubjectMetrics[Any, Any]
     region_chunks: Chunks
     item_chunks: Mapping[Hashable, Chunks]
+    item_texts: tuple[SharedText, ...]
+    """For each family about items, the lines of all items."""
     budget: Budget[Hashable]
     """The identities of the items that were exported in this hour."""
     omitted: Mapping[str, int]
@@ -52,6 +56,7 @@ def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> R
         metrics=metrics,
         region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), ""),
         item_chunks=item_chunks,
+        item_texts=_join_items(metrics, item_chunks.values(), previous),
         budget=budget,
         omitted={listing.subject.source.name: len(identities) - len(item_chunks)},
     )
@@ -61,3 +66,17 @@ def _render_item(listing: Listing[Any], item: Hashable) -> Chunks:
     metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
     labels = metrics.item_labels(listing.region, item)
     return render_table(metrics.item_families, InRegion(listing.region, item), labels)
+
+
+def _join_items(
+    metrics: SubjectMetrics[Any, Any], items: Collection[Chunks], previous: RenderedListing | None
+) -> tuple[SharedText, ...]:
+    """Return the lines of each family. An unchanged text stays the same object, so it is not compressed again."""
+    texts = []
+    for index in range(len(metrics.item_families)):
+        text = b"".join(map(itemgetter(index), items))
+        if previous and previous.item_texts[index] == text:
+            texts.append(previous.item_texts[index])
+        else:
+            texts.append(SharedText(text))
+    return tuple(texts)

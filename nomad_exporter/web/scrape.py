@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import gzip
 from collections.abc import Hashable, Iterable, Iterator
 from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.metrics.compression import compress
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
@@ -35,16 +35,17 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         parts = [
             render_page(entries, evaluations, clusters, now, max_age, exposition_format),
-            render_regions(_listings_of(site, clusters, now), exposition_format),
+            *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
-    body = b"".join([*parts, exposition_format.trailer])
+    parts.append(exposition_format.trailer)
     headers = {"Vary": "Accept, Accept-Encoding"}
     if accepts_gzip(request.headers.get("accept-encoding", "")):
-        # Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9.
-        body = gzip.compress(body, compresslevel=1, mtime=0)
+        body = compress(parts)
         headers["Content-Encoding"] = "gzip"
+    else:
+        body = b"".join(parts)
     return Response(200, body, exposition_format.value, headers)
 
 

@@ -1,0 +1,199 @@
+"""What the jobs of the benchmark cost, counted in requests, bytes and the lines that Python executes."""
+
+from __future__ import annotations
+
+import gc
+import gzip
+from collections import Counter
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.app.subjects import subjects
+from nomad_exporter.metrics.compression import compress
+from nomad_exporter.metrics.formats import Format
+from nomad_exporter.metrics.page import render_regions
+from nomad_exporter.metrics.render_region import render_listing
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.regions.jobs.model import Jobs
+from nomad_exporter.regions.jobs.source import JOBS, JobOptions, read_jobs
+from nomad_exporter.regions.jobs.topics import SCALE_REFRESHES
+from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.verdicts.jobs.states import JobState
+from tests.support.pages import NOW
+from tests.support.regions import ANY_SERVER, CONFIG
+from tests.support.work import work
+from tools.bench.jobs import JobsAPI
+
+REGION = RegionKey("default", "global")
+INTERVAL = 30.0
+
+SMALL = 100
+LARGE = 1000
+MAX_GROWTH = 10.5
+"""Maximum ratio of the work for ``LARGE`` and for ``SMALL`` numbers of jobs, which differ by a factor of 10."""
+
+HEADER_BYTES = 220
+"""The size of the status line and the headers with which Nomad answers a query."""
+
+MAX_BYTES_AT_REST = 2 * (27_000 - 14_000)
+"""A server may send 27 kB in 15 s, of which the polls of the agent need up to 14 kB. Jobs are read every 30 s."""
+
+exporter_work = partial(work, package="nomad_exporter")
+
+
+class Region:
+    """A server with ``size`` jobs, and a store that has read them all. ``bodies`` are those of the newest read."""
+
+    def __init__(self, size):
+        self.api = JobsAPI(size, NOW.wall)
+        self.now = NOW
+        self.bodies = []
+        self.store = RegionStore(render_listing)
+        (subject,) = (subject for subject in subjects(CONFIG) if subject.source is JOBS)
+        self.store.configure([replace(subject, is_enabled=True, clusters=frozenset({REGION.cluster}))])
+        self.read()
+
+    @property
+    def entry(self):
+        (entry,) = self.store.fresh_entries(self.now)
+        return entry
+
+    def read(self, changes=0):
+        """Let one interval pass in which so many jobs change, and read, judge and render the jobs."""
+        for _ in range(changes):
+            self.api.change()
+        self.now += INTERVAL
+        self.bodies = []
+        previous = self.store.get(REGION, JOBS)
+        jobs = read_jobs(JobOptions(), self._send, lambda: self.now, 10.0, previous.answer if previous else None)
+        self.store.record(REGION, Reading(JOBS, jobs, self.now, 0.0), ANY_SERVER)
+
+    def scrape(self):
+        return compress(render_regions([self.entry.rendered], Format.TEXT))
+
+    def _send(self, path, *_, **__):
+        self.bodies.append(self.api.body(path))
+        return Reply(200, self.bodies[-1], {b"x-nomad-index": b"%d" % self.api.index})
+
+
+def test_jobs_of_the_benchmark_are_read_and_judged_as_they_are_meant():
+    judged = Region(SMALL).entry.listing.judgement
+
+    assert judged.jobs.failure is None
+    assert Counter(job.verdict.state for job in judged.by_key.values()) == {
+        JobState.RUNNING: 80,
+        JobState.PARTLY_RUNNING: 1,
+        JobState.SUCCEEDED: 17,
+        JobState.PARAMETERIZED: 2,
+    }
+
+
+def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
+    region = Region(LARGE)
+
+    region.read()
+
+    assert len(region.bodies) == 2 + SCALE_REFRESHES
+    assert sum(HEADER_BYTES + len(body) for body in region.bodies) < MAX_BYTES_AT_REST
+
+
+@pytest.mark.parametrize("changes", [1, 50])
+def test_each_change_costs_one_request_beside_the_two_lists(changes):
+    region = Region(SMALL)
+    region.read()
+    at_rest = len(region.bodies)
+
+    region.read(changes)
+
+    assert len(region.bodies) == at_rest + 2 + changes
+
+
+def test_nothing_is_judged_or_rendered_at_rest():
+    region = Region(SMALL)
+    before = region.entry
+
+    region.read()
+
+    assert region.entry.listing.judgement.by_key is before.listing.judgement.by_key
+    assert region.entry.rendered is before.rendered
+
+
+def test_change_renders_only_its_job_and_replaces_only_the_texts_that_differ():
+    region = Region(SMALL)
+    before = region.entry.rendered
+
+    region.read(changes=1)
+
+    after = region.entry.rendered
+    texts = zip(after.metrics.item_families, before.item_texts, after.item_texts, strict=True)
+    assert sum(chunks is not before.item_chunks.get(job) for job, chunks in after.item_chunks.items()) == 1
+    assert [family.name for family, old, new in texts if new is not old] == [
+        "nomad_job_allocations_wanted",
+        "nomad_job_allocations_running",
+    ]
+
+
+def test_scrape_has_the_lines_of_the_newest_read():
+    region = Region(LARGE)
+    before = gzip.decompress(region.scrape())
+
+    region.read(changes=1)
+
+    after = gzip.decompress(region.scrape())
+    assert after != before
+    assert after == b"".join(render_regions([region.entry.rendered], Format.TEXT))
+
+
+def test_scrape_does_no_work_for_each_job():
+    region = Region(LARGE)
+    region.scrape()
+
+    assert exporter_work(region.scrape) < LARGE
+
+
+def work_of_reads(size):
+    """Return the work of each kind of read."""
+    region = Region(size)
+    return {
+        "first": exporter_work(partial(Region, size)),
+        "at rest": exporter_work(region.read),
+        "a tenth has changed": exporter_work(partial(region.read, size // 10)),
+    }
+
+
+@pytest.mark.slow
+def test_work_grows_no_faster_than_the_number_of_jobs():
+    Region(SMALL)  # The first read imports modules.
+    small = work_of_reads(SMALL)
+    large = work_of_reads(LARGE)
+
+    growth = {name: large[name] / small[name] for name in small}
+
+    assert {name: ratio for name, ratio in growth.items() if ratio > MAX_GROWTH} == {}
+
+
+def test_reads_and_scrapes_leave_no_cycles_and_keep_no_earlier_read():
+    region = Region(SMALL)
+    region.scrape()
+    gc.collect()
+    gc.disable()
+    try:
+        reads_before = count_reads_in_memory()
+        for _ in range(3):
+            region.read(changes=10)
+            region.scrape()
+        reads_after = count_reads_in_memory()
+        garbage = gc.collect()
+    finally:
+        gc.enable()
+
+    assert garbage == 0
+    assert reads_after == reads_before
+
+
+def count_reads_in_memory():
+    return sum(type(each) is Jobs for each in gc.get_objects())
