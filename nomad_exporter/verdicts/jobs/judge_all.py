@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
 from nomad_exporter.verdicts.jobs.judge import judge_job
-from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.states import RUNS_NOWHERE, Condition
 from nomad_exporter.verdicts.jobs.tally import tally_jobs, tally_namespaces
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 
@@ -65,7 +65,8 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
     if (new.job, new.verdict, new.is_critical) == (old.job, old.verdict, old.is_critical):
         return old
-    if new.verdict.condition is old.verdict.condition:
+    conditions = {old.verdict.condition, new.verdict.condition}
+    if len(conditions) == 1 or conditions == RUNS_NOWHERE:
         return replace(new, since=old.since, is_since_first_read=old.is_since_first_read)
     # While the job was unread, it may have been in its new condition already.
     return replace(new, is_since_first_read=old.verdict.condition is Condition.UNKNOWN)

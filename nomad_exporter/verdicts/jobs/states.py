@@ -23,6 +23,10 @@ class Condition(StrEnum):
     OK = "ok"
 
 
+RUNS_NOWHERE = frozenset({Condition.DOWN, Condition.STARTING})
+"""The conditions in which a task group runs nowhere. A job that keeps crashing alternates between them."""
+
+
 class JobState(StrEnum):
     """The state of a job. The value is the label ``state`` of ``nomad_job_state``, and the ``reason`` of a report."""
 

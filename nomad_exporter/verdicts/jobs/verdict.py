@@ -50,7 +50,10 @@ class JudgedJob:
     is_critical: bool = False
     """Whether ``--verdict.critical-jobs`` selects the job."""
     since: float
-    """The Unix timestamp of the first read that showed the job in its present condition."""
+    """The Unix timestamp of the first read that showed the job in its present condition.
+
+    The conditions ``DOWN`` and ``STARTING`` count as one, so that a failed start does not reset the age of an outage.
+    """
     is_since_first_read: bool = False
     """Whether the job was in this condition when the exporter first read it, so the condition may be older."""
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.states import RUNS_NOWHERE, Condition
 from nomad_exporter.verdicts.jobs.texts import join_causes
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob
 from nomad_exporter.verdicts.tone import Tone
@@ -73,7 +73,7 @@ def job_row(judged: JudgedJob, region: str, now: Instant) -> JobRow:
 def _message(judged: JudgedJob, now: Instant) -> str:
     verdict = judged.verdict
     # The age is that of the condition. Other findings, such as a count or a failed run, can be much younger.
-    if verdict.condition is Condition.DOWN:
+    if verdict.condition in RUNS_NOWHERE:
         return join_causes(f"{verdict.finding} {_duration(judged, now)}", verdict.cause)
     if not verdict.ok:
         return f"{verdict.summary} ({verdict.condition} {_duration(judged, now)})"

@@ -84,6 +84,15 @@ def test_age_at_the_first_read_is_a_lower_bound() -> None:
     assert "0 of 2 running for at least 4m;" in page_of(read(given_up(), ago=250))
 
 
+def test_failed_starts_do_not_reset_the_age_of_an_outage() -> None:
+    down = read(service(running=0), after=read(service(), ago=900), ago=250)
+    starting = read(service(running=0, starting=2), after=down, ago=60)
+    down_again = read(service(running=0), after=starting, ago=30)
+
+    assert "starting: 0 of 2 running for 4m;" in page_of(starting)
+    assert "down: 0 of 2 running for 4m;" in page_of(down_again)
+
+
 def test_age_is_not_attached_to_a_finding_that_may_be_younger() -> None:
     first = read(service(running=1, wanted=3), batch(outcome=Outcome.FAILURE), after=read(), ago=250)
     second = read(service(running=2, wanted=3), batch(outcome=Outcome.FAILURE), after=first)
