@@ -175,7 +175,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.DEPLOYMENT_FAILED: StateRow(
         _BY_COUNTS,
-        "The deployment of the current version has failed, and the job was not reverted.",
+        "A deployment has failed. The job was not reverted, or the canaries of the revert wait for promotion.",
         "Nomad does not continue the deployment. Submit a fixed version, or revert the job (nomad job revert).",
     ),
     JobState.FAILED: StateRow(

@@ -10,6 +10,7 @@ from functools import partial
 import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
+from msgspec.structs import replace
 
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.regions.headers import decode_index
@@ -67,16 +68,27 @@ class Deployments:
 
     def of(self, job: ListedJob) -> Deployment | None:
         """Return the deployment that explains the current version of a job, if there is one."""
-        listed = self.by_job.get(job.key)
-        if listed is None or listed.job_create_index != job.create_index:
-            return None
-        deployment = listed.deployment
-        if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index < job.spec_index:
-            return None
-        # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
-        if deployment.status is DeploymentStatus.ROLLED_BACK and listed.modify_index < job.spec_index:
-            return None
-        return deployment
+        newest = _if_current(self.by_job.get(job.key), job)
+        if newest is None or newest.status is not DeploymentStatus.AWAITING_PROMOTION:
+            return newest
+        # A rollback can have canaries, too. Until somebody promotes them, the version that has failed keeps running.
+        failure = _if_current(self.failures.get(job.key), job)
+        if failure and failure.status is DeploymentStatus.ROLLED_BACK:
+            return replace(failure, status=DeploymentStatus.FAILED)
+        return newest
+
+
+def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment | None:
+    """Return a deployment, unless a user has changed the job since the deployment has failed."""
+    if listed is None or listed.job_create_index != job.create_index:
+        return None
+    deployment = listed.deployment
+    if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index < job.spec_index:
+        return None
+    # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
+    if deployment.status is DeploymentStatus.ROLLED_BACK and listed.modify_index < job.spec_index:
+        return None
+    return deployment
 
 
 def access_request(namespace: str) -> Request[int | None]:

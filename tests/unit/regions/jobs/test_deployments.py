@@ -61,6 +61,18 @@ def test_rollback_that_nomad_collects_early_is_remembered_for_an_hour(server):
     assert server.read_job("web").deployment is None
 
 
+def test_deployment_stays_failed_while_its_rollback_waits_for_promotion(server):
+    canary = {"DesiredCanaries": 1, "HealthyAllocs": 1}
+    server.deploy("web", "failed", StatusDescription=ROLLING_BACK, JobVersion=2)
+    server.put("web", JobModifyIndex=server.deployments_index)
+    server.deploy("web", "running", group=canary, JobVersion=3)
+    deployment = server.read_job("web").deployment
+    assert (deployment.status, deployment.version) == ("failed", 2)
+    server.put("web", JobModifyIndex=server.index + 1)
+    server.deploy("web", "running", group=canary, JobVersion=4)
+    assert server.read_job("web").deployment.status == "awaiting_promotion"
+
+
 def test_deployment_of_a_purged_job_does_not_count_for_its_namesake(server):
     server.deploy("web", "running")
     server.purge("web")
