@@ -67,7 +67,7 @@ SUMMARIES = {
             *group("web", running=1, wanted=3),
         ),
         "NomadJobDown",
-        "Job @ has 0 of 2 running in group api, 1 of 3 running in group web.",
+        "Job @ has 0 of 2 running in group api, 1 of 3 running in group web; no allocation is starting.",
     ),
     "no-room": (
         job("unplaceable", "down", *group("api", running=0, wanted=1, queued=1), NO_MEMORY),
@@ -87,12 +87,12 @@ SUMMARIES = {
     "system-nowhere": (
         job("not_running", "down", *group("logs", running=0), "missing_nodes{} 0", kind="system"),
         "NomadJobDown",
-        "Job @ has 0 running in group logs.",
+        "Job @ has 0 running in group logs; no allocation is starting.",
     ),
     "system-missing": (
         job("missing_on_node", "degraded", *group("logs", running=4), "missing_nodes{} 1", kind="system"),
         "NomadJobDegraded",
-        "Job @ lacks allocations; nodes on which it has failed: 1.",
+        "Job @ has had too few running allocations; nodes on which it has failed: 1.",
     ),
     "batch-waits": (
         job("unplaceable", "faulty", *group("api", running=0, queued=3), NO_MEMORY, kind="batch"),

@@ -93,14 +93,18 @@ FAULTS = (
 )
 """An alert, the minutes after which it fires, and the phase, the kind and the facts of the job that raises it."""
 
+LINGERS = {"JobDegraded": 1, "DeploymentFailed": 1}
+"""The minutes for which the expression of an alert still holds after its fault."""
+
 
 def situations(alert, wait, fault, kind, facts):
     fires = START + wait
+    ends = fires + 7 + LINGERS.get(alert, 0)
     name = f"{alert} for {fault}"
     yield case(
-        f"{name} fires on time, and ends five minutes after a stop",
+        f"{name} fires on time, and ends after a stop",
         course((fault, wait + 2), "stopped ok", kind=kind, facts=facts),
-        {fires - STEP: {}, fires: one(alert), fires + 6: one(alert), fires + 7: {}},
+        {fires - STEP: {}, fires: one(alert), fires + 6: one(alert), ends: {}},
     )
     yield case(
         f"{name} is critical once for a pair",
@@ -146,6 +150,11 @@ COURSES = [
         "crash loop of one allocation is one alert",
         course(*[("partly_running degraded", 1), ("replacing degraded", 2)] * 3, "replacing degraded"),
         {9.5: {}, **always(DEGRADED, 10, 30)},
+    ),
+    case(
+        "crashing task that runs during one read does not delay the alert",
+        course(*[("partly_running degraded", 1), ("running ok", 0.5)] * 9, "partly_running degraded", facts=(META,)),
+        {9.5: {}, **always(DEGRADED, 10)},
     ),
     case(
         "crash loops of all allocations in turn are an alert",
@@ -195,6 +204,7 @@ HARMLESS = {
     "rolling update": course(("deploying ok", 30), "running ok"),
     "update of a single allocation": course(("not_running down", 0.5), ("starting starting", 9), "running ok"),
     "failure that Nomad repairs": course(("not_running down", 1), ("starting starting", 1), "running ok"),
+    "repair of one allocation": course(("partly_running degraded", 3.5), "running ok"),
     "drain of one node after another": course("replacing degraded"),
     "drain with a moment between stop and placement": course(
         *[("partly_running degraded", 0.5), ("replacing degraded", 4)] * 7, "running ok"

@@ -8,6 +8,7 @@
 #   interval  NomadJobDown notifies within 3 minutes: 30s until the exporter reads the job, at most 1m until the scrape,
 #             15s until the evaluation, 1m of `for`, and 10s of group_wait.
 #   [3m]      how long a state is kept while jobs are not read: one lost scrape does not restart a long `for`.
+#   [1m]      nomad:job_degraded:info, and so nomad:job_labels:info: a crashing task may be running during one read.
 #   5m        keep_firing_for: a restart of the exporter, or a task that runs for a moment, resolves nothing.
 #   [10m]     nomad:job_problem:info: how long a restart may take without losing the failure of a periodic job.
 #   [1d]      NomadJobsUnread: how long jobs that were monitored are missed.
@@ -39,10 +40,12 @@ groups:
           topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             1,
             group without (instance, namespace, pod, container, service, endpoint, node, cluster, region) (
-              last_over_time(nomad_job_meta[3m]) and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info
+              last_over_time(nomad_job_meta[3m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad:job_problem:info[1m])
             )
           )
-          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) group without (state, condition) (nomad:job_problem:info)
+          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+            group without (state, condition) (last_over_time(nomad:job_problem:info[1m]))
 
       # The same, with the severity of the job's alerts.
       - record: nomad:job_severity:info
@@ -64,7 +67,7 @@ groups:
       # has failed or is stuck has an alert of its own. Once the alert fires, no change of the state ends it.
       - record: nomad:job_degraded:info
         expr: |
-          group without (state, condition) (nomad:job_problem:info{condition=~"down|starting|degraded"})
+          group without (state, condition) (last_over_time(nomad:job_problem:info{condition=~"down|starting|degraded"}[1m]))
           and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             last_over_time(nomad:job_problem:info{condition="degraded", state!~"replacing|deployment_failed|deployment_stuck"}[3m])
             or ALERTS{alertname="NomadJobDegraded", alertstate="firing"}
@@ -89,13 +92,14 @@ groups:
             {{- range $i, $group := sortByLabel "task_group" $short }}{{ if $i }},{{ else }} has{{ end }} {{ printf "%.0f" .Value }}
             {{- with printf `max(nomad_job_allocations_wanted{%s, task_group=%q})` $job .Labels.task_group | query }}
             of {{ . | first | value | printf "%.0f" }}{{ end }} running in group {{ .Labels.task_group }}
-            {{- else }} lacks allocations{{ end }}
+            {{- else }} has had too few running allocations{{ end }}
             {{- with printf `max(nomad_job_missing_nodes{%s}) > 0` $job | query }}; nodes on which it has failed: {{ . | first | value }}{{ end }}
             {{- with printf `nomad:job_problem:info{%s}` $job | query }}{{ $state := . | first | label "state" }}
             {{- if eq $state "given_up" }}; Nomad has given up
             {{- else if eq $state "unplaceable" }}; Nomad finds no client
             {{- else if eq $state "disconnected" }}; allocations on disconnected clients may still run
             {{- else if eq $state "starting" "replacing" }}; an allocation is starting
+            {{- else if eq $state "not_running" }}; no allocation is starting
             {{- else if eq $state "unhealthy" }}; allocations have not become healthy
             {{- else if eq $state "deployment_failed" }}; its deployment has failed
             {{- else if eq $state "deployment_stuck" }}; its deployment is stuck
