@@ -6,7 +6,7 @@ from enum import Enum
 from itertools import count
 from typing import NamedTuple
 
-from nomad_sim.api.acl import MONITORING, Acl
+from nomad_sim.api.acl import JOB_READING, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model import gossip, nodes
 from nomad_sim.model.agents import Agent, State
@@ -16,7 +16,7 @@ from nomad_sim.setup import Setup
 from tests.simulation.history import History
 from tests.simulation.machines import BALANCER, address_of, introduced, other_cluster
 from tests.support.clusters import leaders
-from tests.support.sim_requests import MONITOR
+from tests.support.sim_requests import JOB_READER, MONITOR
 
 
 class Process(NamedTuple):
@@ -151,4 +151,4 @@ class Datacenter:
 
 
 def _api(cluster: Cluster) -> NomadApi:
-    return NomadApi(cluster, Acl({MONITOR: MONITORING}))
+    return NomadApi(cluster, Acl({MONITOR: MONITORING, JOB_READER: JOB_READING}))

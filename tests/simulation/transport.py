@@ -83,12 +83,16 @@ class SimulatedTransport:
         if self._is_closed:
             return _RESET
         self.token = self._read_token()
-        if self.token or (with_jobs_token and self.agent.credentials.jobs_token_file):
+        token = self.token
+        jobs_token_file = self.agent.credentials.jobs_token_file
+        if with_jobs_token and jobs_token_file and not self.agent.is_client:
+            token = Secret(jobs_token_file.read_text())
+        if token:
             self._on_token(self.agent.address.host)
         listener = self._connect(deadline)
         if isinstance(listener, Failure):
             return listener
-        return self._exchange(listener, path, deadline)
+        return self._exchange(listener, path, token, deadline)
 
     def _read_token(self) -> Secret | None:
         credentials = self.agent.credentials
@@ -120,10 +124,10 @@ class SimulatedTransport:
             return None
         return next((each for each in listeners if process_of(each.agent) == process), None)
 
-    def _exchange(self, listener: Listener, path: str, deadline: float) -> Reply | Failure:
+    def _exchange(self, listener: Listener, path: str, token: Secret | None, deadline: float) -> Reply | Failure:
         """Return the response, for which the request waits as long as the agent holds it."""
         process = process_of(listener.agent)
-        request = api_request(listener.api.cluster, f"GET {path}", self.token.reveal() if self.token else "")
+        request = api_request(listener.api.cluster, f"GET {path}", token.reveal() if token else "")
         reply = self._handle(listener, request)
         while not isinstance(reply, http.ApiResponse):
             self._loop.sleep(min(RECHECK_SECONDS, deadline - self._loop.now))

@@ -17,6 +17,7 @@ from tests.support.clusters import calm_cluster, client_setups, elected_cluster,
 MANAGER = "00000000-0000-4000-8000-000000000001"
 AGENT_READER = "00000000-0000-4000-8000-000000000002"
 MONITOR = "00000000-0000-4000-8000-000000000003"
+JOB_READER = "00000000-0000-4000-8000-000000000004"
 UNKNOWN_TOKEN = "00000000-0000-4000-8000-000000000009"
 """A token that the servers do not know."""
 
@@ -84,6 +85,15 @@ def with_clients(count: int = 1, version: Version = NEWEST) -> Cluster:
     """Return three servers and ``count`` clients that have registered."""
     cluster = calm_cluster(clients=count, version=version)
     pass_time(cluster, 20.0)
+    return cluster
+
+
+@prepared
+def with_jobs(version: Version = NEWEST, *, has_acl: bool = False) -> Cluster:
+    """Return the server ``s1.global`` and two clients that run the standard jobs, before the first periodic launch."""
+    servers = server_setups(1, version)
+    cluster = elected_cluster(*(replace(setup, acl=has_acl) for setup in (*servers, *client_setups(2, servers))))
+    pass_time(cluster, 30.0)
     return cluster
 
 

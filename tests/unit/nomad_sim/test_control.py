@@ -61,6 +61,46 @@ def test_fault_returns_line_of_agent() -> None:
     run_with_harness(scenario)
 
 
+def test_job_is_broken_and_repaired() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        async def payments() -> str:
+            await harness.later(20.0)
+            lines = (await harness.ask("GET", "/jobs")).text.splitlines()
+            return next(line for line in lines if line.startswith("shop/payments")).split(maxsplit=2)[2]
+
+        assert await payments() == "running, running allocations: 2, deployment: successful"
+        assert (await harness.ask("POST", "/jobs/crash-all")).status == 200
+        assert await payments() == "dead, running allocations: 0, deployment: successful"
+        assert (await harness.ask("POST", "/jobs/repair")).status == 200
+        assert await payments() == "running, running allocations: 2, deployment: successful"
+
+    run_with_harness(scenario)
+
+
+def test_browser_gets_jobs_with_buttons_and_links_to_their_verdicts() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(20.0)
+        page = (await harness.ask("GET", "/", accept=BROWSER)).text
+
+        assert 'action="/jobs/crash-all"' in page
+        assert "/health/jobs?cluster=global&amp;namespace=shop&amp;job=payments" in page
+        assert "dispatch-" not in page
+
+    run_with_harness(scenario)
+
+
+def test_impossible_fault_of_a_job_is_refused() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        unknown, without_job = [await harness.ask("POST", f"/jobs/{name}") for name in ("explode", "crash-all")]
+
+        assert (unknown.status, without_job.status) == (404, 409)
+        assert "use one of crash-one, " in unknown.text
+        assert without_job.text == "job shop/payments not found\n"
+        assert (await harness.ask("GET", "/jobs")).text.startswith("no jobs")
+
+    run_with_harness(scenario, clients=0)
+
+
 def test_agents_are_listed_with_their_problems() -> None:
     async def scenario(harness: SimHarness) -> None:
         full, hung = followers(harness.cluster)[0], leader(harness.cluster)

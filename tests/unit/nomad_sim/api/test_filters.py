@@ -15,6 +15,9 @@ NODE = {"Name": "c1", "TLSEnabled": False}
         ("TLSEnabled == false", True),
         ('Name not matches "^c"', False),
         ("Name contains `1` or Name == c2 and Name == c3", True),
+        (r'Name == "\x63\x31"', True),
+        (r"Name == `\x63\x31`", False),
+        (r'Name != "a \" or Name == c2"', True),
         ("not (Name == c2 or Name == c1) and Name != c3", False),
     ],
 )

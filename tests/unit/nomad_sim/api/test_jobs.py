@@ -1,0 +1,291 @@
+"""The requests about jobs: their shapes, indexes, parameters and capabilities."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+from urllib.parse import quote
+
+import pytest
+
+from nomad_sim.api.acl import AGENT_MONITORING, JOB_READING, MONITORING, READ_JOB, Acl, in_namespace
+from nomad_sim.api.jobs.bodies import SECRET
+from nomad_sim.api.routes import NomadApi
+from nomad_sim.faults import inject_job_fault
+from nomad_sim.model.jobs.catalogue import TOO_BIG, WEB
+from nomad_sim.model.jobs.specs import Key
+from nomad_sim.versions import VERSIONS
+from tests.support.clusters import pass_time
+from tests.support.job_server import RECORDING
+from tests.support.sim_requests import MONITOR, body_of, respond, status_and_text, with_jobs
+
+SERVER = "s1.global"
+
+
+@pytest.fixture
+def api() -> NomadApi:
+    return NomadApi(with_jobs())
+
+
+def get(api: NomadApi, target: str, token: str = "") -> Any:
+    response = respond(api, SERVER, f"GET {target}", token)
+    assert response.status == 200, response.body
+    return body_of(response)
+
+
+def index(api: NomadApi, table: str) -> int:
+    return int(respond(api, SERVER, f"GET /v1/{table}?namespace=*&per_page=1").headers["X-Nomad-Index"])
+
+
+def stub(api: NomadApi, job_id: str, query: str = "") -> Any:
+    return next(each for each in get(api, f"/v1/jobs?namespace=*{query}") if each["ID"] == job_id)
+
+
+def ids(found: Any, field: str = "ID") -> list[str]:
+    return [each[field] for each in found]
+
+
+# Shapes.
+
+USER_KEYED = {"Summary", "TaskGroups", "FailedTGAllocs", "TaskStates", "NodesAvailable", "DimensionExhausted", "Env"}
+"""Objects whose keys are names and no fields."""
+
+
+def shape(value: Any, path: str = "") -> Iterator[tuple[str, type]]:
+    """Yield the path and the type of each value. The items of a list have the path of the list."""
+    yield path, type(value)
+    if isinstance(value, dict):
+        is_user_keyed = path.rpartition(".")[2] in USER_KEYED
+        for key, inner in value.items():
+            yield from shape(inner, f"{path}.{'*' if is_user_keyed else key}")
+    if isinstance(value, list):
+        for item in value:
+            yield from shape(item, path)
+
+
+def recorded(pattern: str) -> list[Any]:
+    responses = json.loads(RECORDING.read_text(encoding="utf-8"))["responses"]
+    bodies = [response["body"] for path, response in responses.items() if re.match(pattern, path)]
+    return [item for body in bodies for item in (body if isinstance(body, list) else [body])]
+
+
+@pytest.mark.parametrize(
+    ("target", "pattern", "is_complete"),
+    [
+        ("/v1/jobs?namespace=*", r"/v1/jobs\?", True),
+        ("/v1/job/api/scale", r"/v1/job/.*/scale\?", True),
+        ("/v1/deployments?namespace=*", r"/v1/deployments\?", True),
+        ("/v1/evaluations?namespace=*&status=blocked", r"/v1/evaluations\?", True),
+        ("/v1/allocations?namespace=*", r"/v1/(job/.*/)?allocations\?", True),
+        ("/v1/job/backup", r"/v1/job/[^/]*\?", False),
+    ],
+)
+def test_shape_is_that_of_real_nomad(api: NomadApi, target: str, pattern: str, is_complete: bool) -> None:
+    for fault in ("deploy-canary", "fail-on-node", "fail-runs"):
+        inject_job_fault(api.cluster, fault)
+    api.cluster.jobs_of(SERVER).run(TOO_BIG)
+    pass_time(api.cluster, 30.0)
+    body, real = get(api, target), recorded(pattern)
+    served = body if isinstance(body, list) else [body]
+    real_shape = set(shape(real))
+    real_paths = {path for path, _ in real_shape}
+    # The recording has no job with meta.
+    served_shape = {(path, kind) for path, kind in shape(served) if not path.startswith(".Meta")}
+
+    assert served
+    assert {path for path, _ in served_shape} - real_paths == set()
+    assert {(path, kind) for path, kind in served_shape - real_shape if kind is not type(None)} == set()
+    if is_complete:
+        assert set.intersection(*map(set, real)) - set.intersection(*map(set, served)) == set()
+
+
+# Indexes.
+
+
+def test_scaling_moves_the_index_of_the_version(api: NomadApi) -> None:
+    before, list_index = stub(api, "cart"), index(api, "jobs")
+    inject_job_fault(api.cluster, "scale-to-zero")
+
+    assert stub(api, "cart")["JobModifyIndex"] == index(api, "jobs") > list_index >= before["JobModifyIndex"]
+
+
+def test_failure_moves_the_index_of_the_summary_and_not_of_the_version(api: NomadApi) -> None:
+    before, deployments_index = stub(api, "payments"), index(api, "deployments")
+    inject_job_fault(api.cluster, "crash-all")
+    after = stub(api, "payments")
+
+    assert after["JobSummary"]["ModifyIndex"] == index(api, "jobs") > before["JobSummary"]["ModifyIndex"]
+    assert (after["JobModifyIndex"], index(api, "deployments")) == (before["JobModifyIndex"], deployments_index)
+    assert get(api, "/v1/job/payments/scale?namespace=shop")["JobModifyIndex"] == after["ModifyIndex"]
+    assert after["ModifyIndex"] > after["JobModifyIndex"]
+
+
+def test_becoming_healthy_moves_the_index_of_deployments_and_not_of_jobs(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "deploy-canary")
+    pass_time(api.cluster, 3.0)
+    jobs_index, deployments_index = index(api, "jobs"), index(api, "deployments")
+    pass_time(api.cluster, 12.0)
+
+    assert index(api, "jobs") == jobs_index
+    assert index(api, "deployments") > deployments_index
+
+
+def test_purge_moves_the_index_of_jobs(api: NomadApi) -> None:
+    before = index(api, "jobs")
+    inject_job_fault(api.cluster, "purge")
+
+    assert index(api, "jobs") > before
+    assert "cart" not in ids(get(api, "/v1/jobs?namespace=shop"))
+
+
+def test_run_moves_the_summary_of_its_parent(api: NomadApi) -> None:
+    before = stub(api, "backup")["JobSummary"]
+    pass_time(api.cluster, 30.0)
+    after = stub(api, "backup")["JobSummary"]
+
+    assert after["Children"] == {"Pending": 0, "Running": 0, "Dead": 1}
+    assert after["ModifyIndex"] > before["ModifyIndex"]
+    assert stub(api, "backup/periodic-60")["ParentID"] == "backup"
+
+
+# Contents and parameters.
+
+
+def test_summary_counts_a_canary_and_scale_does_not(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "deploy-canary")
+    pass_time(api.cluster, 3.0)
+
+    assert stub(api, "api")["JobSummary"]["Summary"]["app"]["Running"] == 3
+    assert get(api, "/v1/job/api/scale")["TaskGroups"]["app"]["Running"] == 2
+
+
+def test_stopped_job_keeps_its_count_and_system_job_wants_one(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "stop")
+    cart = get(api, "/v1/job/cart/scale?namespace=shop")["TaskGroups"]["app"]
+    system = get(api, "/v1/job/log-shipper/scale")["TaskGroups"]["app"]
+
+    assert [(each["Desired"], each["Running"]) for each in (cart, system)] == [(2, 0), (1, 2)]
+
+
+def test_filter_sees_a_field_that_the_list_lacks(api: NomadApi) -> None:
+    everything = ids(get(api, "/v1/jobs?namespace=*"))
+    filtered = ids(get(api, "/v1/jobs?namespace=*&filter=Dispatched == false"))
+
+    assert set(everything) - set(filtered) == {"transcode/dispatch-0-5eed0001"}
+    assert respond(api, SERVER, "GET /v1/jobs?filter=Colour == red").status == 400
+
+
+def test_meta_is_listed_only_on_request(api: NomadApi) -> None:
+    assert "Meta" not in stub(api, "cart")
+    assert stub(api, "cart", "&meta=true")["Meta"]["team"] == "shop"
+
+
+def test_pages_follow_each_other(api: NomadApi) -> None:
+    first = respond(api, SERVER, "GET /v1/jobs?namespace=shop&per_page=2")
+    token = first.headers["X-Nomad-Nexttoken"]
+    last = respond(api, SERVER, f"GET /v1/jobs?namespace=shop&per_page=2&next_token={token}")
+
+    assert (ids(body_of(first)), ids(body_of(last))) == (["cart", "migrate"], ["payments"])
+    assert "X-Nomad-Nexttoken" not in last.headers
+
+
+def test_prefix_and_status_select(api: NomadApi) -> None:
+    api.cluster.jobs_of(SERVER).run(TOO_BIG)
+    [blocked] = get(api, "/v1/evaluations?namespace=*&status=blocked")
+
+    assert (blocked["JobID"], blocked["FailedTGAllocs"]["main"]["DimensionExhausted"]) == ("too-big", {"cpu": 2})
+    assert get(api, "/v1/evaluations?status=complete") == []
+    assert get(api, "/v1/deployments?prefix=00000000") == []
+
+
+def test_id_may_have_any_characters(api: NomadApi) -> None:
+    job_id = 'a/b?c%"日本'
+    api.cluster.jobs_of(SERVER).run(replace(WEB, key=Key("default", job_id)))
+    escaped = "".join(f"\\x{byte:02x}" for byte in job_id.encode())
+
+    assert get(api, f"/v1/job/{quote(job_id, safe='')}/scale")["JobID"] == job_id
+    assert ids(get(api, f'/v1/allocations?filter=JobID == "{escaped}"'), "JobID") == [job_id] * 3
+
+
+def test_job_of_another_namespace_is_not_found(api: NomadApi) -> None:
+    for path in ("/v1/job/cart", "/v1/job/cart/scale"):
+        assert status_and_text(respond(api, SERVER, f"GET {path}")) == (404, "job not found")
+    assert get(api, "/v1/job/cart/allocations") == []
+
+
+def test_client_forwards_and_fails_without_a_server(api: NomadApi) -> None:
+    assert body_of(respond(api, "c1", "GET /v1/jobs?stale")) == get(api, "/v1/jobs")
+
+    api.cluster.kill(SERVER)
+    assert respond(api, "c1", "GET /v1/jobs?stale").status == 500
+
+
+def test_old_version_ignores_filter_pages_and_meta() -> None:
+    old = NomadApi(with_jobs(VERSIONS["1.2"]))
+    found = get(old, "/v1/jobs?namespace=*&per_page=1&meta=true&filter=Dispatched == false")
+
+    assert len(found) == 9
+    assert not {"Meta", "NodePool"} & found[0].keys()
+    assert get(old, "/v1/job/backup")["Periodic"]["Spec"] == "* * * * *"
+    assert "ModifyTime" not in get(old, "/v1/deployments")[0]
+
+
+@pytest.mark.parametrize(("series", "status"), [("2.0", "running"), ("1.10", "pending")])
+def test_status_of_a_job_that_never_found_a_node(series: str, status: str) -> None:
+    api = NomadApi(with_jobs(VERSIONS[series]))
+    api.cluster.jobs_of(SERVER).run(TOO_BIG)
+
+    assert stub(api, "too-big")["Status"] == status
+
+
+# Capabilities.
+
+LIST = "/v1/jobs?namespace=*"
+SCALE = "/v1/job/web/scale"
+DETAILS = (
+    "/v1/job/web",
+    "/v1/job/web/allocations",
+    "/v1/deployments",
+    "/v1/allocations",
+    "/v1/evaluations",
+)
+
+
+def api_with_token(capabilities: frozenset[str]) -> NomadApi:
+    return NomadApi(with_jobs(has_acl=True), Acl({MONITOR: capabilities}))
+
+
+@pytest.mark.parametrize("agent", [SERVER, "c1"])
+@pytest.mark.parametrize(
+    ("capabilities", "allowed"),
+    [
+        (AGENT_MONITORING, ()),
+        (MONITORING, (LIST, SCALE)),
+        (frozenset({READ_JOB}), (SCALE, *DETAILS)),
+        (JOB_READING, (LIST, SCALE, *DETAILS)),
+        (in_namespace("shop", JOB_READING), (LIST,)),
+    ],
+)
+def test_capabilities_open_requests(agent: str, capabilities: frozenset[str], allowed: tuple[str, ...]) -> None:
+    api = api_with_token(capabilities)
+    targets = (LIST, SCALE, *DETAILS)
+
+    statuses = {target: respond(api, agent, f"GET {target}", MONITOR).status for target in targets}
+
+    assert statuses == {target: 200 if target in allowed else 403 for target in targets}
+
+
+@pytest.mark.parametrize("table", ["jobs", "deployments", "allocations"])
+def test_token_for_one_namespace_silently_gets_a_shorter_list(table: str) -> None:
+    api = api_with_token(in_namespace("shop", JOB_READING))
+
+    assert set(ids(get(api, f"/v1/{table}?namespace=*", MONITOR), "Namespace")) == {"shop"}
+
+
+def test_only_the_specification_has_the_secret(api: NomadApi) -> None:
+    targets = (f"{LIST}&meta=true", SCALE, *DETAILS)
+
+    assert [target for target in targets if SECRET in json.dumps(get(api, target))] == ["/v1/job/web"]
