@@ -33,6 +33,7 @@ def render_banner(
         ("control page", f"{urls['demo']}/"),
         ("query an agent", curl_command(options, setups[0], tokens, files)),
         ("kill an agent", f"curl -X POST {urls['demo']}/{setups[0].full_name}/kill"),
+        ("break a job", f"curl -X POST {urls['demo']}/jobs/crash-all"),
         ("list incidents", f"curl {urls['demo']}/incidents"),
         *(
             [("check quorum", f"{program} check --config.file {shlex.quote(config_file)} quorum")]

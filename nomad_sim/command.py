@@ -24,8 +24,8 @@ _DEFAULT = Options()
 
 _HELP = """Run a simulated Nomad cluster and an exporter that monitors it.
 
-Each simulated agent serves Nomad's agent API on its own port. The control page lists the agents, injects faults such as
-kill, pause and partition, and runs incidents."""
+Each simulated agent serves Nomad's agent API on its own port. The control page lists the agents and a few jobs, injects
+faults such as kill, pause and partition, breaks jobs, and runs incidents."""
 
 
 def command() -> click.Command:

@@ -59,6 +59,7 @@ class Credentials:
     ca_file: str = ""
     cert_file: str = ""
     key_file: str = ""
+    jobs_token_file: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +123,7 @@ def _prometheus_config(options: Options, credentials: Credentials) -> dict[str, 
         # One process answers for all agents, so a large fleet is scraped less often.
         "scrape_interval": f"{2 * milliseconds * math.ceil(options.agents / SMALL_FLEET)}ms",
         "http_sd_configs": [{"url": f"http://{exporter}/sd", "refresh_interval": "2s"}],
-        "tls_config": {name: value for name, value in asdict(credentials).items() if value and name != "token_file"},
+        "tls_config": {name: value for name, value in asdict(credentials).items() if value and "token" not in name},
         "relabel_configs": [
             {"source_labels": [f"__meta_nomad_{name}"], "target_label": label} for name, label in labels.items()
         ],
@@ -151,7 +152,13 @@ def _exporter_config(options: Options, setups: Sequence[Setup], credentials: Cre
     return {
         "defaults": {name: value for name, value in asdict(credentials).items() if value},
         "agents": agents,
-        "poll": {"interval": f"{interval:g}s", "health_interval": f"{options.interval:g}s"},
+        "poll": {
+            "interval": f"{interval:g}s",
+            "health_interval": f"{options.interval:g}s",
+            "jobs": True,
+            "jobs_interval": f"{interval:g}s",
+            "jobs_meta": ["team"],
+        },
         "verdict": {"heartbeat_grace": grace, "max_leader_contact": grace, "max_apply_lag": MAX_APPLY_LAG},
     }
 

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 
 from nomad_sim import alerts, certificates, layout, processes, signals
-from nomad_sim.api.acl import MANAGEMENT, MONITORING, Acl
+from nomad_sim.api.acl import JOB_READING, MANAGEMENT, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.banner import render_banner
 from nomad_sim.certificates import CertificateFiles
@@ -43,7 +43,7 @@ CLUSTER_AGE_SECONDS = 60.0
 INCIDENT_DELAY = 5.0
 """Seconds between the start of the demo and the incident, to show the healthy cluster first."""
 
-_POLICIES = {"management": MANAGEMENT, "monitoring": MONITORING}
+_POLICIES = {"management": MANAGEMENT, "monitoring": MONITORING, "jobs": JOB_READING}
 
 
 def run(options: Options, print_line: Print) -> int:
@@ -194,10 +194,13 @@ def _tokens(options: Options) -> dict[str, str]:
 def _credentials(
     options: Options, tokens: Mapping[str, str], files: CertificateFiles | None, folder: Path
 ) -> Credentials:
-    token_file = folder / "token"
+    credentials = Credentials()
     if tokens:
+        token_file = folder / "token"
         token_file.write_text(tokens["monitoring"])
-    credentials = Credentials(token_file=str(token_file) if tokens else "")
+        jobs_token_file = folder / "jobs-token"
+        jobs_token_file.write_text(tokens["jobs"])
+        credentials = Credentials(token_file=str(token_file), jobs_token_file=str(jobs_token_file))
     if files is None:
         return credentials
     region = layout.region_names(options.regions)[0]

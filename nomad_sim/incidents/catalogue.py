@@ -30,6 +30,8 @@ _ALL = (
     storage.STATE_MACHINE_HUNG,
     access.ACL_OFF,
     maintenance.SECOND_CLUSTER,
+    workloads.SERVICE_DOWN,
+    workloads.DEPLOYMENT_FAILS,
     workloads.JOB_DOES_NOT_FIT,
     workloads.TASK_CRASHES,
 )

@@ -56,6 +56,8 @@ def describe_step(step: Step, role_map: RoleMap) -> Iterator[str]:
     yield from describe_actions(step, role_map)
     for expectation in step.expectations:
         yield f"  expect {describe_expectation(expectation, role_map)}"
+    for job in step.jobs:
+        yield f"  expect {job.key}: {job.state}"
 
 
 def _role_name(role: Role, role_map: RoleMap) -> str:

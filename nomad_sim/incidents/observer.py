@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from nomad_sim.incidents.describe import describe_sample, fill_roles
 from nomad_sim.incidents.roles import RoleMap
-from nomad_sim.incidents.scenario import Match, SampleExpectation, Step
+from nomad_sim.incidents.scenario import Match, Role, SampleExpectation, Step
 
 Fetch = Callable[[str], Awaitable[str]]
 """Returns the page of the exporter at a path. Raises OSError if there is none."""
@@ -31,7 +31,10 @@ _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """A sample that is expected of each of some agents, named as in the exporter, and a text about it."""
+    """A sample that is expected of each of some agents, named as in the exporter, and a text about it.
+
+    A sample about a job has no agents.
+    """
 
     agents: tuple[str, ...]
     sample: SampleExpectation
@@ -42,25 +45,27 @@ class Observation:
     def __str__(self) -> str:
         """Return ``+23 s ✓ c1 ready: servers_unreachable``."""
         mark = "expected" if self.seconds is None else f"+{self.seconds:.0f} s ✓"
-        return f"{mark} {', '.join(self.agents)} {self.text}"
+        return " ".join(filter(None, (mark, ", ".join(self.agents), self.text)))
 
     def is_met(self, samples: Samples, first: Samples) -> bool:
         """Return whether a page shows the sample; ``first`` is the page from the beginning of the incident."""
-        return all(self._matches(_values(samples, self.sample, each), first, each) for each in self.agents)
+        selectors = [{"agent": agent} for agent in self.agents] or [{}]
+        return all(self._matches(samples, first, selector) for selector in selectors)
 
-    def _matches(self, values: Sequence[float], first: Samples, agent: str) -> bool:
+    def _matches(self, samples: Samples, first: Samples, selector: Mapping[str, str]) -> bool:
+        values = _values(samples, self.sample, selector)
         if self.sample.match is Match.INCREASED:
-            return sum(values) - sum(_values(first, self.sample, agent)) >= self.sample.value
+            return sum(values) - sum(_values(first, self.sample, selector)) >= self.sample.value
         return not values if self.sample.match is Match.ABSENT else self.sample.value in values
 
 
-def _values(samples: Samples, expected: SampleExpectation, agent: str) -> list[float]:
-    wanted = {**expected.labels, "agent": agent}
+def _values(samples: Samples, expected: SampleExpectation, selector: Mapping[str, str]) -> list[float]:
+    wanted = {**expected.labels, **selector}
     return [value for name, labels, value in samples if name == expected.name and wanted.items() <= labels.items()]
 
 
 def expected_observations(step: Step, role_map: RoleMap) -> Iterator[Observation]:
-    """Yield what the exporter is expected to show after a step: the reasons of verdicts, and other samples."""
+    """Yield what the exporter is expected to show after a step: reasons of verdicts, other samples, states of jobs."""
     for expectation in step.expectations:
         agents = tuple(role_map[role].agent for role in expectation.roles)
         for question, reason in expectation.reasons.items():
@@ -71,6 +76,15 @@ def expected_observations(step: Step, role_map: RoleMap) -> Iterator[Observation
         for sample in expectation.samples:
             labels = {name: fill_roles(value, role_map) for name, value in sample.labels.items()}
             yield Observation(agents, replace(sample, labels=labels), describe_sample(sample, role_map))
+    for job in step.jobs:
+        region = role_map[Role.LEADER].member.partition(".")[2]
+        labels = {
+            "nomad_region": region,
+            "nomad_namespace": job.key.namespace,
+            "nomad_job": job.key.id,
+            "state": job.state,
+        }
+        yield Observation((), SampleExpectation("nomad_job_state", 1, labels), f"{job.key}: {job.state}")
 
 
 def parse_samples(page: str) -> Samples:
@@ -118,7 +132,9 @@ class Observer:
             await asyncio.gather(self._task, return_exceptions=True)
 
     async def _run(self) -> None:
-        agents = sorted({name for each in self.observations for name in each.agents})
+        # Only the whole page has the jobs.
+        has_jobs = not all(each.agents for each in self.observations)
+        agents = [] if has_jobs else sorted({name for each in self.observations for name in each.agents})
         while any(each.seconds is None for each in self.observations):
             samples = await self._scrape(agents)
             if samples:
@@ -133,7 +149,7 @@ class Observer:
         return met
 
     async def _scrape(self, agents: Sequence[str]) -> Samples:
-        """Return the samples of some agents; none while the exporter does not know all of them."""
+        """Return the samples of some agents, or else all; none while the exporter does not know one of the agents."""
         if self._fetch is None:
             return ()
         try:

@@ -17,6 +17,7 @@ from nomad_sim.incidents.observer import Fetch, Observer
 from nomad_sim.incidents.requirements import cluster_shape, missing_requirements
 from nomad_sim.incidents.roles import RoleAgent, RoleMap, assign_roles, role_agent
 from nomad_sim.incidents.scenario import ADD, BOOTSTRAP, Action, ApiCall, Incident, Role, Step
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError
@@ -192,6 +193,8 @@ class IncidentRunner:
             await call_api(self._api, role_map[action.role].name, action.method, fill_roles(action.path, role_map))
         elif action.fault in faults.CLUSTER_FAULTS:
             faults.inject_cluster_fault(self.server, action.fault)
+        elif action.fault in JOB_FAULTS:
+            faults.inject_job_fault(self.server.cluster, action.fault)
         elif action.fault in (ADD, BOOTSTRAP):
             is_first = action.fault == BOOTSTRAP
             return {**role_map, **{role: await self._add_server(is_first) for role in action.roles}}

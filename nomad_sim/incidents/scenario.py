@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum
 
+from nomad_sim.model.jobs.specs import Key
+
 
 class Role(StrEnum):
     """The role of an agent in an incident, assigned at its start and kept until its end.
@@ -49,7 +51,7 @@ class Action:
     """A fault that is applied to each of ``roles`` in turn, or to the cluster as a whole without roles."""
 
     fault: str
-    """A key of ``FAULTS`` or ``CLUSTER_FAULTS``, ``ADD`` or ``BOOTSTRAP``."""
+    """A key of ``FAULTS``, ``CLUSTER_FAULTS`` or ``JOB_FAULTS``, ``ADD`` or ``BOOTSTRAP``."""
     roles: Roles = ()
 
 
@@ -105,17 +107,29 @@ class Expectation:
 
 
 @dataclass(frozen=True, slots=True)
+class JobExpectation:
+    """The state that the exporter is expected to give a job of the first region, until the next step."""
+
+    key: Key
+    state: str
+    after: float = 0.0
+    """The seconds that Nomad itself needs."""
+
+
+@dataclass(frozen=True, slots=True)
 class Step:
     """A step of an incident: a description in one sentence or two, actions, and expectations."""
 
     description: str
     actions: tuple[Action | ApiCall, ...] = ()
     expectations: tuple[Expectation, ...] = ()
+    jobs: tuple[JobExpectation, ...] = ()
 
     @property
     def duration(self) -> float:
         """The time from this step to the next one in a complete run, in seconds of Nomad's own time."""
-        return OBSERVATION_SECONDS + max((expectation.after for expectation in self.expectations), default=0.0)
+        delays = [expectation.after for expectation in self.expectations] + [job.after for job in self.jobs]
+        return OBSERVATION_SECONDS + max(delays, default=0.0)
 
 
 SUPPORTED_VERSIONS = ("2.0", "1.10", "1.6", "1.2")

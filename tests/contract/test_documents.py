@@ -237,7 +237,7 @@ def test_verdict_example_is_real() -> None:
 
 
 def test_faults_are_documented() -> None:
-    table = TEXTS["docs/demo.md"].partition("## Faults")[2].partition("## Incidents")[0]
+    table = TEXTS["docs/demo.md"].partition("## Faults")[2].partition("## Jobs")[0]
 
     assert set(FAULTS) == set(re.findall(r"`([a-z][a-z-]*)`", table))
 

@@ -19,7 +19,7 @@ from tools.docs.alerts import alerts
 from tools.docs.exporter import failure_reasons, job_states, limits, metrics, paths, settings, verdict_reasons
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
-from tools.docs.simulator import faults, incidents
+from tools.docs.simulator import faults, incidents, job_faults
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
 WEB = DOCS.parent / "nomad_exporter/web"
@@ -55,7 +55,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "jobs.md": {"states": job_states},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
     "runbooks.md": {"alerts": alerts},
-    "demo.md": {"faults": faults, "incidents": incidents},
+    "demo.md": {"faults": faults, "job-faults": job_faults, "incidents": incidents},
     "../helm/nomad-exporter/README.md": {"values": chart_values},
 }
 """The generated parts of each page."""

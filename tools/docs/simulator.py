@@ -6,6 +6,7 @@ from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_sim.faults import FAULTS, Fault
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.scenario import Incident
+from nomad_sim.job_faults import JOB_FAULTS
 from tools.docs.markdown import code_list, format_table, mark_code
 
 
@@ -18,6 +19,11 @@ def faults() -> str:
         if name not in repairs
     ]
     return format_table(("Fault", "Effect", "Ended by"), rows)
+
+
+def job_faults() -> str:
+    """Return a table of the faults of the simulator's jobs."""
+    return format_table(("Fault", "Effect"), [(f"`{name}`", fault.effect) for name, fault in JOB_FAULTS.items()])
 
 
 def _effect(fault: Fault) -> str:
@@ -51,6 +57,9 @@ def _expected_reasons(incident: Incident) -> str:
         for question in Question
     }
     shown = [f"{question}: {', '.join(reasons)}" for question, reasons in by_question.items() if reasons]
+    states = [f"`{job.state}`" for step in incident.steps for job in step.jobs if job.state != "running"]
+    if states:
+        shown.append(f"jobs: {', '.join(states)}")
     return "; ".join(shown) or "none, only metrics"
 
 

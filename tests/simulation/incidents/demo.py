@@ -26,7 +26,7 @@ from tests.simulation.history import History
 from tests.simulation.incidents.check import run_check
 from tests.simulation.loop import Loop
 from tests.support.incident_checks import Findings, Names
-from tests.support.sim_requests import MONITOR
+from tests.support.sim_requests import JOB_READER, MONITOR
 
 
 class SimulatedDemo:
@@ -89,7 +89,9 @@ class SimulatedDemo:
         if self.options.acl:
             token_file = self._folder / "token"
             token_file.write_text(MONITOR)
-            credentials = Credentials(token_file=str(token_file))
+            jobs_token_file = self._folder / "jobs-token"
+            jobs_token_file.write_text(JOB_READER)
+            credentials = Credentials(token_file=str(token_file), jobs_token_file=str(jobs_token_file))
         return load_file(write_exporter_config(self.options, self._server.monitored, credentials, self._folder))
 
     def _reload_exporter(self, monitored: Sequence[Setup]) -> None:

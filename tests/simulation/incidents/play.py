@@ -62,7 +62,7 @@ class _Play:
         """Observe the exporter until the step is over, and until the deadlines of all its expectations have passed.
 
         A transient expectation must be met at least once by its deadline. Any other expectation must be met at its
-        deadline, and at every observation after that.
+        deadline, and at every observation after that. Jobs must have their expected states at the end.
         """
         duration = max(step.duration, *map(self._deadline, step.expectations))
         awaited = list(step.expectations)
@@ -79,6 +79,12 @@ class _Play:
                     assert not unmet, "\n".join(unmet)
                 if expectation.transient and not unmet:
                     awaited.remove(expectation)
+        for job in step.jobs:
+            states = seen.page.samples["nomad_job_state"]
+            found = [
+                labels["state"] for labels, _ in states if (labels["nomad_namespace"], labels["nomad_job"]) == job.key
+            ]
+            assert found == [job.state], f"{job.key} must be {job.state} (got {found})"
         # By now the exporter has had the time to notice every fault, even one that its metrics do not show.
         self._safety.try_stops(seen)
 

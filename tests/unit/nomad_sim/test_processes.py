@@ -62,7 +62,8 @@ def test_credentials_are_passed_as_files(tmp_path: Path) -> None:
 
 
 def test_prometheus_scrapes_exporter_and_agents_without_a_token(tmp_path: Path) -> None:
-    program = processes.prometheus_program(OPTIONS, processes.Credentials("secret", "ca.pem"), tmp_path)
+    credentials = Credentials("secret", "ca.pem", jobs_token_file="second-secret")
+    program = processes.prometheus_program(OPTIONS, credentials, tmp_path)
     config = (tmp_path / "prometheus.yml").read_text()
 
     assert all(text in config for text in ('"127.0.0.1:9441"', '"http://127.0.0.1:9441/sd"', '"ca_file": "ca.pem"'))
@@ -102,8 +103,9 @@ def test_many_agents_are_polled_less_often(tmp_path: Path) -> None:
         file = processes.write_exporter_config(options, setups(options, None), Credentials(), tmp_path)
         return json.loads(file.read_text())["poll"]
 
-    assert poll() == {"interval": "0.2s", "health_interval": "0.2s"}
-    assert poll(clients=30) == {"interval": "5s", "health_interval": "0.2s"}
+    jobs = {"jobs": True, "jobs_meta": ["team"]}
+    assert poll() == {"interval": "0.2s", "health_interval": "0.2s", "jobs_interval": "0.2s", **jobs}
+    assert poll(clients=30) == {"interval": "5s", "health_interval": "0.2s", "jobs_interval": "5s", **jobs}
 
 
 def test_exporter_configuration_has_role_and_region(tmp_path: Path) -> None:

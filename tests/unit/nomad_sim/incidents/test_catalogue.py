@@ -12,6 +12,7 @@ from nomad_sim.incidents.describe import describe_action, describe_expectation
 from nomad_sim.incidents.requirements import cluster_shape, fit_options, missing_requirements
 from nomad_sim.incidents.roles import assign_roles
 from nomad_sim.incidents.scenario import ADD, BOOTSTRAP, Action, ApiCall, Expectation, Incident, Match, Role, Step
+from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.layout import setups
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.options import Options
@@ -41,6 +42,8 @@ EXPECTED_NAMES = [
     "state-machine-hung",
     "acl-off",
     "second-cluster",
+    "service-down",
+    "deployment-fails",
     "job-does-not-fit",
     "task-crashes",
 ]
@@ -114,7 +117,7 @@ def test_every_action_is_known_and_every_role_assigned(incident: Incident) -> No
             assert isinstance(action, ApiCall) or action.fault in {
                 ADD,
                 BOOTSTRAP,
-                *(FAULTS if action.roles else CLUSTER_FAULTS),
+                *(FAULTS if action.roles else (*CLUSTER_FAULTS, *JOB_FAULTS)),
             }
             assert set((action.role,) if isinstance(action, ApiCall) else action.roles) <= role_map.keys()
             assert "{" not in describe_action(action, role_map)
@@ -146,6 +149,8 @@ def test_incident_ends_with_a_healthy_cluster(incident: Incident) -> None:
         "hang-state-machine": "start",
         "expire-certificate": "renew-certificate",
         "revoke-token": "restore-token",
+        "crash-all": "repair",
+        "deploy-unhealthy": "repair",
     }
     applied = [
         (action.fault, role) for step in incident.steps for action in faults_of(step) for role in action.roles or [None]

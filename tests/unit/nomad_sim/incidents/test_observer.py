@@ -10,7 +10,8 @@ import pytest
 from nomad_sim.incidents import observer
 from nomad_sim.incidents.observer import Observation, Observer, expected_observations, parse_samples
 from nomad_sim.incidents.roles import RoleAgent, RoleMap
-from nomad_sim.incidents.scenario import Action, Expectation, Match, Role, SampleExpectation, Step
+from nomad_sim.incidents.scenario import Action, Expectation, JobExpectation, Match, Role, SampleExpectation, Step
+from nomad_sim.model.jobs.specs import Key
 from tests.support.waiting import PATIENCE
 
 ROLE_MAP: RoleMap = {
@@ -53,6 +54,18 @@ def test_expectation_becomes_a_line_for_each_verdict_and_sample() -> None:
 )
 def test_samples_meet_an_expectation(expected: Observation, before: str, now: str, is_met: bool) -> None:
     assert expected.is_met(parse_samples(now), parse_samples(before)) is is_met
+
+
+@pytest.mark.parametrize(
+    ("region", "state", "is_met"),
+    [("global", "given_up", True), ("global", "running", False), ("west", "given_up", False)],
+)
+def test_state_of_a_job_is_expected_in_the_region_of_the_leader(region: str, state: str, is_met: bool) -> None:
+    [expected] = expected_observations(Step("", jobs=(JobExpectation(Key("shop", "cart"), "given_up"),)), ROLE_MAP)
+    page = f'nomad_job_state{{nomad_region="{region}",nomad_namespace="shop",nomad_job="cart",state="{state}"}} 1'
+
+    assert str(expected) == "expected shop/cart: given_up"
+    assert expected.is_met(parse_samples(page), ()) is is_met
 
 
 def observe(pages: Sequence[str], monkeypatch: pytest.MonkeyPatch) -> list[str]:
