@@ -34,7 +34,15 @@ Group = tuple[tuple[str, ...], tuple[str, ...]]
 GROUPS: Mapping[str, Group] = {
     "secured": (
         ("--acl", "--tls"),
-        ("quorum-lost", "certificate-expired", "token-revoked", "acl-off", "gossip-encryption-off"),
+        (
+            "service-down",
+            "deployment-fails",
+            "quorum-lost",
+            "certificate-expired",
+            "token-revoked",
+            "acl-off",
+            "gossip-encryption-off",
+        ),
     ),
     "plain": (
         (),
@@ -72,6 +80,20 @@ NOT_SIMULATED = {
     "NomadTelemetryMissing",
 }
 """Alerts about Nomad's own telemetry that only promtool tests, with the series of real agents."""
+
+OTHER_JOB_ALERTS = {
+    "NomadJobNotStarting",
+    "NomadJobDegraded",
+    "NomadJobUnplaceable",
+    "NomadDeploymentStuck",
+    "NomadDeploymentAwaitsPromotion",
+    "NomadPeriodicJobFailed",
+    "NomadPeriodicJobOverdue",
+    "NomadBatchJobFailed",
+    "NomadJobsUnread",
+    "NomadJobsIncomplete",
+}
+"""Alerts about the state of jobs that no incident raises. tests/contract/test_job_rules.py tests them with promtool."""
 
 HEALTHY = "min(nomad:cluster_failure_tolerance:best) == 1"
 """The exporter knows the voters of all clusters, and any one of them can be lost."""
@@ -132,7 +154,9 @@ def test_every_alert_has_an_incident() -> None:
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
-    assert raised | EXPORTER_ALERTS | UNDER_LOAD | NOT_SIMULATED == {alert["alert"] for alert in load_alerts()}
+    assert raised | EXPORTER_ALERTS | UNDER_LOAD | NOT_SIMULATED | OTHER_JOB_ALERTS == {
+        alert["alert"] for alert in load_alerts()
+    }
 
 
 def test_lost_quorum_is_one_page(groups: Groups, tmp_path: Path) -> None:
@@ -144,6 +168,28 @@ def test_lost_quorum_is_one_page(groups: Groups, tmp_path: Path) -> None:
             return [alert["alertname"] for alert in alertmanager.active() if alert["severity"] == "critical"]
 
         eventually(lambda: pages() == ["NomadQuorumLost"])
+
+
+ONE_NOTIFICATION = (
+    ("secured", "service-down", ("NomadJobDown", "payments", "shop")),
+    ("secured", "deployment-fails", ("NomadDeploymentFailed", "api", "web")),
+    ("regions", "job-does-not-fit", ("NomadJobDown", "too-big", None)),
+)
+"""A group, one of its incidents, and the name, the job and the team of the only alert that is not inhibited."""
+
+
+@pytest.mark.parametrize(("group", "incident", "expected"), [row for row in ONE_NOTIFICATION if row[0] in SELECTED])
+def test_broken_job_is_one_notification(
+    groups: Groups, tmp_path: Path, group: str, incident: str, expected: tuple[str, str, str | None]
+) -> None:
+    about_jobs = [alert for alert in groups[group].result()[incident] if "nomad_job" in alert]
+    with running_alertmanager(tmp_path) as alertmanager:
+        alertmanager.send(about_jobs)
+
+        def sent() -> list[tuple[str, str, str | None]]:
+            return [(alert["alertname"], alert["nomad_job"], alert.get("meta_team")) for alert in alertmanager.active()]
+
+        eventually(lambda: sent() == [expected])
 
 
 @pytest.mark.parametrize("group", SELECTED)
