@@ -67,6 +67,7 @@ class Custom(Strict):
     align: Literal["auto"] = "auto"
     inspect: bool = False
     filterable: bool = False
+    min_width: float = 0
     cell_options: Text = {}
     fill_opacity: float = 0
     line_width: float = 0

@@ -52,6 +52,12 @@ NOT_SCRAPED = "No data: check that Prometheus scrapes the exporter, and the vari
 
 DATA_SOURCE = common.DataSourceRef(type_val="prometheus", uid="${datasource}")
 
+MIN_COLUMN_WIDTH = 110
+"""In pixels. With Grafana's default of 150, the last columns of a wide table are off the screen of a laptop."""
+
+MAX_TILE_TEXT = 40
+"""The most characters that a tile shows. Grafana shrinks a longer text until nobody can read it."""
+
 PAGE_SIZE = 20
 """Rows of a state timeline on one page."""
 
@@ -80,6 +86,9 @@ def stat(
         .color_mode(common.BigValueColorMode.BACKGROUND if steps or states else common.BigValueColorMode.VALUE)
         .text_mode(common.BigValueTextMode.NAME if is_name else common.BigValueTextMode.AUTO)
     )
+    if len(no_data) > MAX_TILE_TEXT:
+        description = f"{description}\n\nIf there is no data: {no_data.removeprefix('No data: ')}."
+        no_data = "No data"
     return _framed(panel, title, description, no_data, width, 4)
 
 
@@ -167,6 +176,7 @@ def table(
         .with_transformation(DataTransformerConfig("organize", options=_organize(labels, columns)))
         .unit(units.Short)
         .cell_options(common.TableAutoCellOptions())
+        .min_width(MIN_COLUMN_WIDTH)
         .filterable(filterable=True)
     )
     # Otherwise each empty cell would show ``no_data``, and a job named 2024 would be shown and linked as "2.02 K".
