@@ -117,6 +117,17 @@ def test_monitored_region_without_jobs_has_none_that_is_down(expect: Expect) -> 
     )
 
 
+def test_last_results_of_a_periodic_job_are_the_newest_that_an_exporter_knows(expect: Expect) -> None:
+    launches = {("a", "success"): 100, ("b", "success"): 160, ("a", "failure"): 220}
+    name = "nomad_job_periodic_last_result_timestamp_seconds"
+    series = {
+        f'{name}{{{WEB}, instance="{instance}", result="{result}"}}': seconds
+        for (instance, result), seconds in launches.items()
+    }
+
+    expect(series, {"Periodic jobs / B": {f"{{{WEB}}}": 160_000}, "Periodic jobs / C": {f"{{{WEB}}}": 220_000}})
+
+
 def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Expect) -> None:
     shop = f'{REGION}, nomad_namespace="shop"'
 

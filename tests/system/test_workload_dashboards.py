@@ -15,6 +15,12 @@ pytestmark = [pytest.mark.alone, pytest.mark.timeout(300)]
 
 QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
 
+OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / B", "Nomad / Jobs / Periodic jobs / C")
+"""Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
+
+OF_ONE_QUERY = {"state", "reason", "status", "version"}
+"""Labels that one query of a table contributes to a row. Every query must have the others, which join the rows."""
+
 
 @pytest.fixture(scope="module")
 def prometheus():
@@ -33,7 +39,7 @@ def expr(prometheus, title, **fixed):
     return expand(QUERIES[title].expr, select_all(board, prometheus, **fixed))
 
 
-@pytest.mark.parametrize("title", QUERIES)
+@pytest.mark.parametrize("title", [title for title in QUERIES if title not in OF_ENDED_RUNS])
 def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     def series():
         return prometheus.series(expr(prometheus, title), time.time() - 120, time.time())
@@ -41,7 +47,7 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     eventually(series)
     query, found = QUERIES[title], series()
     if query.columns:
-        assert all(labels.keys() == query.columns for labels in found)
+        assert all(query.columns - OF_ONE_QUERY <= labels.keys() <= query.columns for labels in found)
     else:
         assert len({query.name(labels) for labels in found}) == len(found), "two lines have one name"
 
@@ -49,6 +55,9 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
 @pytest.mark.parametrize(
     ("title", "selected", "number"),
     [
+        ("Jobs / Down", {"nomad_job": "too-big|web"}, 1),
+        ("Jobs / Down", {"nomad_namespace": "shop"}, 0),
+        ("Jobs / Regions whose jobs are not monitored", {}, 0),
         ("Jobs / Jobs without a place", {}, 1),
         ("Jobs / Jobs without a place", {"nomad_job": "web"}, 0),
         ("Jobs / Failing jobs", {}, 1),
