@@ -64,7 +64,6 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
         ("Jobs / Failing jobs", {"nomad_job": "web|report"}, 0),
         ("Jobs / Restarting tasks", {}, 1),
         ("Jobs / Clusters without telemetry", {}, 0),
-        ("Node / Pending allocations", {}, 2),
         ("Node / Restarting tasks", {}, 1),
         ("Node / Nodes without telemetry", {}, 0),
     ],
@@ -78,3 +77,11 @@ def test_only_jobs_with_a_problem_need_attention(prometheus):
     queued = expr(prometheus, "Nomad / Jobs / Jobs with queued, failed or restarting allocations / B")
 
     eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("crashes", 0), ("too-big", 1)])
+
+
+def test_only_the_restarting_allocation_stays_pending_after_the_deployment_has_failed(prometheus):
+    deployments = expr(prometheus, "Nomad / Jobs / Deployments / A", nomad_job="crashes")
+    pending = expr(prometheus, "Nomad / Node / Pending allocations / A")
+
+    eventually_equal(lambda: prometheus.query(deployments, "status"), [("failed", 1)], 3 * PATIENCE)
+    eventually_equal(lambda: prometheus.query(pending), [(1,)])
