@@ -208,7 +208,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
         "operator:read for /v1/operator/autopilot/health, list-jobs for /v1/jobs, and read-job-scaling for the counts "
-        "of a job. If --nomad.jobs-token-file is set, jobs are read with that token. "
+        "of a job. The token of --nomad.jobs-token-file needs list-jobs and read-job. "
         "Then extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: Remedy(
