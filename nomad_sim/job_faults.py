@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any
 
 from nomad_sim.model.job_operations import JobOperator
 from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, WEB
-from nomad_sim.model.jobs.specs import Behavior, Spec
+from nomad_sim.model.jobs.specs import Behavior, Key, Spec
 
 REPAIR = "repair"
 
@@ -27,18 +26,22 @@ def _run(spec: Spec) -> Change:
     return lambda operator: operator.run(spec)
 
 
-def _behave(spec: Spec) -> Change:
-    return lambda operator: operator.change_behavior(spec)
+def _behave(key: Key, behavior: Behavior) -> Change:
+    return lambda operator: operator.change_behavior(operator.job(key).spec.with_groups(behavior=behavior))
 
 
-def _break_one_allocation(spec: Spec) -> Change:
+def _break_one_allocation(key: Key) -> Change:
     def apply(operator: JobOperator) -> None:
-        live = operator.job(spec.key).live
-        if not live:
-            raise LookupError(f"{spec.key} runs nowhere")
-        operator.change_behavior(spec.with_groups(behavior=Behavior.EXITS, only_in_slot=live[-1].slot))
+        job = operator.job(key)
+        if not job.live:
+            raise LookupError(f"{key} runs nowhere")
+        operator.change_behavior(job.spec.with_groups(behavior=Behavior.EXITS, only_in_slot=job.live[-1].slot))
 
     return apply
+
+
+def _miss_launches(operator: JobOperator) -> None:
+    operator.change_behavior(operator.job(BACKUP.key).spec.with_schedule(is_ignored=True))
 
 
 def _deploy(spec: Spec) -> Change:
@@ -49,16 +52,14 @@ def _deploy(spec: Spec) -> Change:
     return apply
 
 
-def _backup_with(**changes: Any) -> Spec:
-    return replace(BACKUP, schedule=BACKUP.schedule and replace(BACKUP.schedule, **changes))
-
-
 _UNHEALTHY_API = API.with_groups(behavior=Behavior.FAILS_CHECK)
 
 JOB_FAULTS: Mapping[str, JobFault] = {
-    "crash-one": JobFault(_break_one_allocation(WEB), "let one of the three allocations of web fail again and again"),
+    "crash-one": JobFault(
+        _break_one_allocation(WEB.key), "let one of the three allocations of web fail again and again"
+    ),
     "crash-all": JobFault(
-        _behave(PAYMENTS.with_groups(behavior=Behavior.EXITS)),
+        _behave(PAYMENTS.key, Behavior.EXITS),
         "let all allocations of payments fail, so that Nomad gives up",
     ),
     "scale-to-zero": JobFault(_run(CART.with_groups(count=0)), "scale cart to 0"),
@@ -77,14 +78,14 @@ JOB_FAULTS: Mapping[str, JobFault] = {
         _deploy(replace(API, has_canary=True)), "deploy a canary of api, which waits for its promotion"
     ),
     "promote": JobFault(lambda operator: operator.promote(API.key), "promote the canary of api"),
-    "fail-runs": JobFault(_behave(BACKUP.with_groups(behavior=Behavior.EXITS)), "let the runs of backup fail"),
+    "fail-runs": JobFault(_behave(BACKUP.key, Behavior.EXITS), "let the runs of backup fail"),
     "hang-run": JobFault(
-        _behave(BACKUP.with_groups(behavior=Behavior.HANGS)), "let the next run of backup hang and block all later runs"
+        _behave(BACKUP.key, Behavior.HANGS), "let the next run of backup hang and block all later runs"
     ),
-    "miss-launches": JobFault(_behave(_backup_with(is_ignored=True)), "let the leader miss the launches of backup"),
-    "disable-schedule": JobFault(_run(_backup_with(is_enabled=False)), "disable the schedule of backup"),
+    "miss-launches": JobFault(_miss_launches, "let the leader miss the launches of backup"),
+    "disable-schedule": JobFault(_run(BACKUP.with_schedule(is_enabled=False)), "disable the schedule of backup"),
     "fail-batch": JobFault(_run(MIGRATE.with_groups(behavior=Behavior.EXITS)), "run migrate again, and let it fail"),
-    "fail-on-node": JobFault(_break_one_allocation(LOG_SHIPPER), "let log-shipper fail on one client"),
+    "fail-on-node": JobFault(_break_one_allocation(LOG_SHIPPER.key), "let log-shipper fail on one client"),
     "collect-garbage": JobFault(
         JobOperator.collect_garbage, "remove ended runs, allocations and deployments, and stopped jobs"
     ),

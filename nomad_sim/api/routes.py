@@ -105,7 +105,6 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/status/leader": (Route(_with_world(region.status_leader)),),
     "/v1/status/peers": (Route(_with_world(region.status_peers)),),
     "/v1/nodes": (Route(_with_world(region.list_nodes), capability=NODE_READ),),
-    "/v1/regions": (Route(_with_world(region.list_regions)),),
     "/v1/jobs": (Route(_with_acl(jobs.list_jobs)),),
     "/v1/allocations": (Route(_with_acl(jobs.list_allocations)),),
     "/v1/deployments": (Route(_with_acl(jobs.list_deployments)),),

@@ -108,6 +108,10 @@ class Spec:
         """Return the specification with fields of all groups replaced."""
         return replace(self, groups=tuple(replace(group, **changes) for group in self.groups))
 
+    def with_schedule(self, **changes: Any) -> Spec:
+        """Return the specification with fields of its schedule replaced, if it has a schedule."""
+        return replace(self, schedule=replace(self.schedule, **changes)) if self.schedule else self
+
     def run(self, suffix: str) -> Spec:
         """Return the specification of a run of this periodic or parameterized job."""
         return replace(

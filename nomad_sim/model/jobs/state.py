@@ -110,7 +110,7 @@ class Job:
     collected: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """The number of allocations that garbage collection has removed, by group and status."""
     last_launch: float = 0.0
-    """When a launch of a periodic job was last due, whether it took place or not."""
+    """When a launch of a periodic job was last due, whether it took place or not; at first, ``submitted``."""
     runs: Mapping[str, int] = field(default_factory=dict)
     """The number of runs by status, including those that were collected."""
 

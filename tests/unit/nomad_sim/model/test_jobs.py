@@ -182,6 +182,13 @@ def test_runs_of_two_minutes(cluster: Cluster, fault: str, results: list[str]) -
     assert job(cluster, BACKUP).status == "running"
 
 
+def test_failing_task_does_not_enable_a_disabled_schedule(cluster: Cluster) -> None:
+    inject(cluster, "disable-schedule")
+    inject(cluster, "fail-runs", 30.0)
+
+    assert run_results(cluster) == []
+
+
 def test_garbage_collection_erases_evidence_but_no_counts(cluster: Cluster) -> None:
     for fault in ("crash-all", "fail-on-node", "fail-runs", "stop"):
         inject(cluster, fault)
