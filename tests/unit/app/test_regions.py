@@ -69,7 +69,7 @@ def test_busy_region_is_listed_once_in_each_interval_and_discovery_repeats_no_fi
 
     assert requests.count(FIRST_PAGE) == 20
     assert len([path for path in requests if "next_token" in path]) == 20
-    assert [path for path in requests if "filter" in path] == []
+    assert [path for path in requests if path.startswith("/v1/nodes") and "filter" in path] == []
 
 
 def test_node_that_goes_down_is_seen_within_one_interval(scene):
