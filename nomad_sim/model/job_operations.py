@@ -8,6 +8,7 @@ from nomad_sim.model import job_loop, operations, raft_loop
 from nomad_sim.model.jobs import catalogue, store, versions
 from nomad_sim.model.jobs.specs import Key, Spec
 from nomad_sim.model.jobs.state import FAILED, Job
+from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.model.world import World
 
 
@@ -19,7 +20,8 @@ class JobOperator:
         self._region = region
 
     @property
-    def store(self) -> store.JobStore:
+    def store(self) -> JobStore:
+        """The jobs of the region as they are now."""
         return self._world.jobs[self._region].store
 
     def job(self, key: Key) -> Job:
