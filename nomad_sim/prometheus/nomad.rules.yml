@@ -514,8 +514,8 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is down; its jobs have
-            moved to other clients.
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is down; Nomad tries to
+            move its jobs to other clients.
           description: >-
             It was not drained. Start the machine or its agent; if it is gone for good, `nomad system gc` removes it.
             First look: `nomad node status`.

@@ -173,7 +173,7 @@ SUMMARIES = {
         "Not responding: s1.global, s2.global, s3.global. Start them, and restart no server that runs.",
     ),
     ("client killed", "NomadNodeDown"): (
-        "Client c1 of prod/global is down; its jobs have moved to other clients.",
+        "Client c1 of prod/global is down; Nomad tries to move its jobs to other clients.",
         "It was not drained.",
     ),
     ("six of ten clients without power", "NomadClientsNotReady"): (
