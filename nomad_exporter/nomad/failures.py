@@ -209,7 +209,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
         "operator:read for /v1/operator/autopilot/health, list-jobs for /v1/jobs, and read-job-scaling for the counts "
         "of a job. The token of --nomad.jobs-token-file needs list-jobs and read-job. "
-        "Then extend the policy or replace the token; see docs/security.md.",
+        "Extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: Remedy(
         "The agent returned a redirect, which the exporter never follows.",

@@ -18,6 +18,7 @@ _CODE = re.compile(
     | \b[a-z]+/[a-z]+\.json\b                       # a file
     | \b(?:user:password|host:port|unix:path)\b
     | \b[a-z]+:(?:read|write)\b                      # a capability
+    | \b(?:list-jobs|read-job(?:-scaling)?)\b        # a capability in a namespace
     | \b[a-z]+\.<[a-z]+>\.[a-z]+\b                   # a name in a certificate
     | \b[a-z]+(?:\.[A-Za-z_]+(?:\[\])?)+(?<!\.)      # a path in JSON
     | \b[A-Za-z]+\[\](?:\.[A-Za-z]+)*                # a list in JSON

@@ -86,8 +86,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.DEPLOYING: StateRow(
         _OK,
-        "The job runs, and a deployment is in progress or waits for another region. While it is in progress, "
-        "allocations may be missing as long as every task group runs.",
+        "The job runs, and a deployment is in progress or waits for another region. During a deployment in progress, "
+        "missing allocations are no fault as long as every task group has a running allocation.",
     ),
     JobState.AWAITING_PROMOTION: StateRow(
         _OK,
@@ -107,11 +107,11 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
     JobState.SCALED_TO_ZERO: StateRow(_OK, "The count of every task group is 0."),
-    JobState.SUCCEEDED: StateRow(_OK, "A batch job, or the last run of a periodic job that has ended, has succeeded."),
+    JobState.SUCCEEDED: StateRow(_OK, "A batch job has succeeded, or the last finished run of a periodic job has."),
     JobState.ENDED: StateRow(
         _OK,
-        "A batch job or the last run has ended, and the result is unclear. It was stopped, it had no allocation, or it "
-        "has both failed and completed allocations, which were not read.",
+        "A batch job or the last run of a periodic job has ended, and the result is unclear. It was stopped, it had no "
+        "allocation, or it has both failed and completed allocations whose details were not read.",
     ),
     JobState.SCHEDULED: StateRow(
         _OK, "No result of a periodic job is known. No run has ended yet, or Nomad has collected the runs as garbage."
@@ -169,8 +169,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.DEPLOYMENT_STUCK: StateRow(
         _BY_COUNTS,
-        "A deployment has not changed for two minutes longer than its progress_deadline, or for twelve minutes if it "
-        "has no deadline.",
+        "A deployment has not changed for its progress_deadline plus two minutes, or for twelve minutes if it has no "
+        "deadline.",
         "Find out what the deployment waits for. To end it, use nomad deployment fail.",
     ),
     JobState.DEPLOYMENT_FAILED: StateRow(
