@@ -22,6 +22,8 @@ EVERYTHING = CORE | {"read-job"}
 
 DENIED = Reply(403, b"Permission denied")
 
+BEFORE_ALL_JOBS = -1_000_000
+
 
 def json_reply(body, index=1):
     return Reply(200, json.dumps(body).encode(), {b"x-nomad-index": str(index).encode()})
@@ -187,6 +189,7 @@ def _needed_capabilities(path):
 
 
 def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desired="run", ended=START):
+    """Return an allocation. It is younger than every job of a test, unless ``created`` is ``BEFORE_ALL_JOBS``."""
     return {
         "Name": name,
         "TaskGroup": "app",
@@ -195,6 +198,6 @@ def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desire
         "ClientStatus": status,
         "DesiredStatus": desired,
         "JobVersion": version,
-        "CreateIndex": created,
+        "CreateIndex": created - BEFORE_ALL_JOBS,
         "ModifyTime": ended * 10**9,
     }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 import msgspec
 from msgspec import Struct
@@ -50,7 +51,7 @@ def missing_nodes_request(job: ListedJob) -> Request[Mapping[str, str]]:
     # Unlike the endpoint of the job, this list can leave out the states of tasks, which are four fifths of its size.
     expression = f'JobID == "{_filter_text(job.id)}"'
     path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
-    return Request(path, Capability.READ_JOB, _decode_missing_nodes, is_long=True)
+    return Request(path, Capability.READ_JOB, partial(_decode_missing_nodes, job.create_index), is_long=True)
 
 
 def _filter_text(text: str) -> str:
@@ -83,10 +84,12 @@ def _ending(last_attempts: Sequence[_Allocation]) -> Ending:
     return Ending(Outcome.UNCLEAR, ended)
 
 
-def _decode_missing_nodes(reply: Reply) -> Mapping[str, str]:
+def _decode_missing_nodes(job_create_index: int, reply: Reply) -> Mapping[str, str]:
+    # The list also has the allocations of a purged job with the same ID, whose versions may be higher.
+    own = [allocation for allocation in _BODY.decode(reply.body) if allocation.create_index >= job_create_index]
     return {
         allocation.node_id: shown(allocation.node_name or allocation.node_id[:8])
-        for allocation in _newest_on_each_node(_BODY.decode(reply.body))
+        for allocation in _newest_on_each_node(own)
         if allocation.client_status == "failed" and allocation.desired_status == "run"
     }
 

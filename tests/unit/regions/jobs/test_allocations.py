@@ -3,7 +3,7 @@
 import pytest
 
 from nomad_exporter.nomad.reply import Reply
-from tests.support.job_server import CORE, allocation, json_reply
+from tests.support.job_server import BEFORE_ALL_JOBS, CORE, allocation, json_reply
 
 
 def put_mixed_batch(server):
@@ -98,3 +98,8 @@ def test_running_system_job_may_have_a_group_that_no_client_has_ever_matched(ser
     counts = {"app": {"Desired": 1, "Running": running}, "windows": {"Desired": 1, "Running": 0}}
     server.faults["/scale"] = json_reply({"TaskGroups": counts})
     assert [group.name for group in server.read_job("logs").groups] == groups
+
+
+def test_allocations_of_a_purged_namesake_neither_hide_nor_show_a_missing_node(server):
+    put_system(server, allocation("failed", node="c2", version=5, created=BEFORE_ALL_JOBS), allocation("failed"))
+    assert server.read_job("logs").missing_nodes == ("c1",)
