@@ -24,7 +24,12 @@ def sum_up_runs(
 ) -> Runs:
     """Return what the listed ``runs`` of a job and the ``earlier`` read show together, at the Unix time ``now``."""
     outcomes = _remembered_outcomes(earlier)
-    outcomes.update({launch_time(run): outcome_of(run, endings.of(run)) for run in runs})
+    for run in runs:
+        launch = launch_time(run)
+        outcome = outcome_of(run, endings.of(run))
+        # A result that was known does not become unclear when the run is stopped or its allocations are gone.
+        if outcome is not Outcome.UNCLEAR or launch not in outcomes:
+            outcomes[launch] = outcome
     active = [launch_time(run) for run in runs if not run.has_ended]
     last_launch = max(outcomes, default=None)
 

@@ -1,6 +1,8 @@
 """What is known about the runs of a periodic job, also after Nomad has collected them."""
 
-from tests.support.job_server import EVERYTHING, START, allocation
+import pytest
+
+from tests.support.job_server import CORE, EVERYTHING, START, allocation
 
 HOUR = 3600
 EARLIER = START - 2 * HOUR
@@ -115,3 +117,24 @@ def test_schedule_is_not_read_again_for_each_run(server):
     schedule = server.read_job("backup").schedule
     assert (schedule.crons, schedule.time_zone) == (("@daily",), "Asia/Tokyo")
     assert not server.paths_with("/v1/job/")
+
+
+def test_failure_stays_if_the_failed_run_is_stopped(server):
+    server.put_periodic("backup", launches=1)
+    run = server.put_run("backup", LATER, Failed=1)
+    server.read()
+    server.put(run, summary={"Failed": 1}, Type="batch", Status="dead", ParentID="backup", Stop=True)
+    assert server.read_job("backup").runs.last_failure == LATER
+
+
+@pytest.mark.parametrize(
+    ("last_attempt", "results"), [("failed", (LATER, None, None)), ("complete", (None, LATER, None))]
+)
+def test_result_of_a_mixed_run_stays_if_its_allocations_can_no_longer_be_read(server, last_attempt, results):
+    server.put_periodic("backup", launches=1)
+    run = server.put_run("backup", LATER, Failed=1, Complete=1)
+    server.allocations[run] = [allocation(last_attempt)]
+    server.read()
+    server.token = {"*": CORE}
+    runs = server.read_job("backup").runs
+    assert (runs.last_failure, runs.last_success, runs.last_unclear) == results
