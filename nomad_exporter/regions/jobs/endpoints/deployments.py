@@ -50,6 +50,7 @@ class ListedDeployment(Struct, frozen=True, kw_only=True, gc=False):
     deployment: Deployment
     job_create_index: int
     job_spec_index: int
+    create_index: int
     modify_index: int
 
 
@@ -133,10 +134,12 @@ def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply
     entries.sort(key=lambda entry: entry.create_index)
     failed_entries = [entry for entry in entries if entry.status == "failed"]
     failures = _newest_by_job(failed_entries, previous.failures, now)
-    remembered = {key: old for key, old in previous.failures.items() if key not in failures and now < _expiry(old)}
+    listed = _newest_by_job(entries, previous.by_job, now)
+    unexpired = {key: old for key, old in previous.failures.items() if now < _expiry(old)}
+    remembered = _newer_than(failures, unexpired)
     return Deployments(
-        by_job={**remembered, **_newest_by_job(entries, previous.by_job, now)},
-        failures={**remembered, **failures},
+        by_job={**listed, **_newer_than(listed, remembered)},
+        failures={**failures, **remembered},
         valid_until=min(map(_expiry, remembered.values()), default=math.inf),
         index=decode_index(reply),
         namespaces=namespaces,
@@ -148,6 +151,13 @@ def _newest_by_job(
 ) -> dict[JobKey, ListedDeployment]:
     newest = {job_key(entry.namespace, entry.job_id): entry for entry in oldest_first}
     return {key: _listed(entry, before.get(key), now) for key, entry in newest.items()}
+
+
+def _newer_than(
+    listed: Mapping[JobKey, ListedDeployment], known: Mapping[JobKey, ListedDeployment]
+) -> dict[JobKey, ListedDeployment]:
+    """Return the ``known`` deployments of the jobs that have no ``listed`` deployment, or only an older one."""
+    return {key: old for key, old in known.items() if key not in listed or listed[key].create_index < old.create_index}
 
 
 def _expiry(failure: ListedDeployment) -> float:
@@ -168,6 +178,7 @@ def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> Liste
         deployment=deployment,
         job_create_index=entry.job_create_index,
         job_spec_index=entry.job_spec_modify_index,
+        create_index=entry.create_index,
         modify_index=entry.modify_index,
     )
 

@@ -93,3 +93,13 @@ def test_last_change_of_a_deployment_without_times_is_when_the_exporter_saw_it(s
     server.deployments[0]["ModifyIndex"] += 1
     server.deployments_index += 1
     assert server.read_job("web").deployment.last_change == START + 90
+
+
+def test_failure_that_nomad_collects_early_is_remembered_although_an_older_failure_is_still_listed(server):
+    server.deploy("web", "failed", JobVersion=1)
+    server.put("web", JobModifyIndex=server.index + 1)
+    server.deploy("web", "failed", JobVersion=2)
+    server.read()
+    server.deployments.pop()
+    server.deployments_index += 1
+    assert server.read_job("web").deployment.version == 2
