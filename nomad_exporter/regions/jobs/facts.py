@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
@@ -16,6 +16,9 @@ from nomad_exporter.regions.jobs.model import JobKey
 from nomad_exporter.regions.jobs.session import Request, Session, is_denied
 
 T = TypeVar("T")
+
+MAX_UNSETTLED = 500
+"""How many unsettled facts one read requests again. The limit leaves requests for the facts that have failed."""
 
 
 def _never(_value: Any, _seconds: float) -> bool:
@@ -54,6 +57,8 @@ class Facts(Generic[T]):
     """The namespaces in which the request was denied."""
     has_changed: bool = False
     """Whether a value differs from the previous read."""
+    requested: frozenset[JobKey] = frozenset()
+    """The jobs about which this read has sent a request."""
 
     def of(self, job: ListedJob) -> T | None:
         """Return the value for a job, or None if it was not read."""
@@ -64,32 +69,77 @@ class Facts(Generic[T]):
 NO_FACTS: Facts[Any] = Facts({})
 
 
-def read_facts(session: Session, topic: Topic[T], jobs: Iterable[ListedJob], previous: Facts[T]) -> Facts[T]:
+def read_missing_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
     """Return the facts about these jobs. Request those that ``previous`` lacks, as far as the session allows."""
-    by_key = {job.key: job for job in jobs}
-    facts = {
-        key: fact
-        for key, fact in previous.by_job.items()
-        if key in by_key and fact.revision == topic.revision(by_key[key])
-    }
-    has_changed = len(facts) != len(previous.by_job)
-    denied: set[str] = set()
-    for key in _keys_to_request(topic, by_key, facts, previous, session.began):
+    kept = {}
+    missing = []
+    for job in jobs:
+        fact = previous.by_job.get(job.key)
+        if fact is not None and fact.revision == topic.revision(job):
+            kept[job.key] = fact
+        else:
+            missing.append(job)
+
+    def urgency(job: ListedJob) -> tuple[bool, bool]:
+        # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
+        is_running = any(summary.running > 0 for summary in job.summaries.values())
+        return job.key not in previous.by_job, is_running
+
+    known = Facts(kept, has_changed=len(kept) != len(previous.by_job))
+    return _request(session, topic, sorted(missing, key=urgency), known)
+
+
+def refresh_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
+    """Request again the oldest facts, the unsettled facts and those that have failed, as far as the session allows."""
+
+    def last_read(job: ListedJob) -> float:
+        return facts.by_job[job.key].last_read.monotonic
+
+    failed = []
+    unsettled = []
+    settled = []
+    for job in jobs:
+        fact = facts.by_job.get(job.key)
+        if fact is None or job.key in facts.requested:
+            continue
+        if fact.value is None:
+            failed.append(job)
+        elif topic.is_unsettled(fact.value, session.began.since(fact.first_read)):
+            unsettled.append(job)
+        else:
+            settled.append(job)
+    oldest = heapq.nsmallest(topic.refreshes, settled, key=last_read)
+    oldest_unsettled = heapq.nsmallest(MAX_UNSETTLED, unsettled, key=last_read)
+    # A request that has failed comes last, because it may hang again and use up the time of this read.
+    in_order = [*oldest, *oldest_unsettled, *sorted(failed, key=last_read)]
+    return _request(session, topic, in_order, facts)
+
+
+def _request(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
+    """Return the ``known`` facts, updated with the answers about as many of the ``jobs`` as the session allows."""
+    if not jobs:
+        return known
+    facts = dict(known.by_job)
+    denied = set(known.denied)
+    requested = set(known.requested)
+    has_changed = known.has_changed
+    for job in jobs:
         if not session.can_get_single:
             break
-        if key.namespace in denied:
+        if job.key.namespace in denied:
             continue
-        outcome = session.get_single(topic.request(by_key[key]))
+        requested.add(job.key)
+        outcome = session.get_single(topic.request(job))
         if is_denied(outcome):
-            denied.add(key.namespace)
+            denied.add(job.key.namespace)
             continue
-        old = facts.get(key)
-        new = _after_request(old, topic.revision(by_key[key]), outcome, session.began)
-        facts[key] = new
+        old = facts.get(job.key)
+        new = _after_request(old, topic.revision(job), outcome, session.began)
+        facts[job.key] = new
         has_changed = has_changed or old is None or old.value != new.value
-    if denied:
-        facts = {key: fact for key, fact in facts.items() if key.namespace not in denied}
-    return Facts(facts, frozenset(denied), has_changed or denied != previous.denied)
+    allowed = {key: fact for key, fact in facts.items() if key.namespace not in denied} if denied else facts
+    has_changed = has_changed or len(allowed) != len(facts)
+    return Facts(allowed, frozenset(denied), has_changed, frozenset(requested))
 
 
 def _after_request(old: Fact[T] | None, revision: int, outcome: T | Failure, now: Instant) -> Fact[T]:
@@ -97,32 +147,3 @@ def _after_request(old: Fact[T] | None, revision: int, outcome: T | Failure, now
     if old is None:
         return Fact(revision, None if isinstance(outcome, Failure) else outcome, now, now)
     return Fact(revision, old.value if isinstance(outcome, Failure) else outcome, old.first_read, now)
-
-
-def _keys_to_request(
-    topic: Topic[T], jobs: Mapping[JobKey, ListedJob], facts: Mapping[JobKey, Fact[T]], previous: Facts[T], now: Instant
-) -> list[JobKey]:
-    """Return the jobs whose facts are to be requested, the most urgent first."""
-
-    def urgency(key: JobKey) -> tuple[bool, bool]:
-        # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
-        is_running = any(summary.running > 0 for summary in jobs[key].summaries.values())
-        return key not in previous.by_job, is_running
-
-    def last_read(key: JobKey) -> float:
-        return facts[key].last_read.monotonic
-
-    missing = sorted((key for key in jobs if key not in facts), key=urgency)
-    failed = []
-    unsettled = []
-    settled = []
-    for key, fact in facts.items():
-        if fact.value is None:
-            failed.append(key)
-        elif topic.is_unsettled(fact.value, now.since(fact.first_read)):
-            unsettled.append(key)
-        else:
-            settled.append(key)
-    oldest = heapq.nsmallest(topic.refreshes, settled, key=last_read)
-    # A request that has failed comes last, because it may hang again and use up the time of this read.
-    return [*missing, *oldest, *sorted(unsettled, key=last_read), *sorted(failed, key=last_read)]

@@ -10,7 +10,7 @@ from nomad_exporter.regions.jobs.endpoints.allocations import Ending, ending_req
 from nomad_exporter.regions.jobs.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.regions.jobs.endpoints.scale import Scale, scale_request
 from nomad_exporter.regions.jobs.endpoints.specification import schedule_request
-from nomad_exporter.regions.jobs.facts import NO_FACTS, Facts, Topic, read_facts
+from nomad_exporter.regions.jobs.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
 from nomad_exporter.regions.jobs.model import JobKind, Schedule
 from nomad_exporter.regions.jobs.outcomes import has_mixed_results, launch_time
 from nomad_exporter.regions.jobs.session import Session
@@ -61,14 +61,22 @@ def read_job_facts(
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow."""
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
     periodic = [job for job in detailed if job.kind is JobKind.PERIODIC]
-    scales = read_facts(session, _SCALES, filter(needs_scale, jobs), previous.scales)
-    missing_nodes = read_facts(session, _MISSING_NODES, filter(may_miss_nodes, detailed), previous.missing_nodes)
-    schedules = read_facts(session, _SCHEDULES, periodic, previous.schedules)
+    counted = [job for job in jobs if needs_scale(job)]
+    system_with_failures = [job for job in detailed if may_miss_nodes(job)]
+    scales = read_missing_facts(session, _SCALES, counted, previous.scales)
+    missing_nodes = read_missing_facts(session, _MISSING_NODES, system_with_failures, previous.missing_nodes)
+    schedules = read_missing_facts(session, _SCHEDULES, periodic, previous.schedules)
     ended = [job for job in detailed if job.kind is JobKind.BATCH and has_mixed_results(job)]
     for job in periodic:
         ended += runs_that_need_ending(job_list.runs.get(job.key, ()), schedules.of(job))
-    endings = read_facts(session, _ENDINGS, ended, previous.endings)
-    return JobFacts(scales=scales, schedules=schedules, endings=endings, missing_nodes=missing_nodes)
+    endings = read_missing_facts(session, _ENDINGS, ended, previous.endings)
+    # Refreshes come last, so that no job stays unread in a busy region.
+    return JobFacts(
+        scales=refresh_facts(session, _SCALES, counted, scales),
+        missing_nodes=refresh_facts(session, _MISSING_NODES, system_with_failures, missing_nodes),
+        schedules=refresh_facts(session, _SCHEDULES, periodic, schedules),
+        endings=refresh_facts(session, _ENDINGS, ended, endings),
+    )
 
 
 def needs_scale(job: ListedJob) -> bool:

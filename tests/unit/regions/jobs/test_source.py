@@ -4,7 +4,7 @@ import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.jobs import session
+from nomad_exporter.regions.jobs import facts, session
 from nomad_exporter.regions.jobs.access import RECHECK_SECONDS
 from nomad_exporter.regions.jobs.endpoints import job_list
 from nomad_exporter.regions.jobs.model import JobKey, Obstacle
@@ -327,3 +327,33 @@ def test_schedule_of_a_job_whose_id_ends_like_an_endpoint_is_unknown(server, rep
     server.faults["db%2Fscale?"] = reply
     assert server.read_job("db/scale").schedule.crons == ()
     assert server.previous.failure is None
+
+
+def test_counts_that_are_read_again_leave_requests_for_facts_that_were_never_read(server, monkeypatch):
+    monkeypatch.setattr(session, "MAX_SINGLE_REQUESTS", 4)
+    for name in "abcde":
+        server.put(name, scale={"Healthy": 0})
+    server.put_periodic("backup")
+    server.read()
+    assert unread(server.read()) == []
+
+
+def test_schedule_whose_request_always_hangs_does_not_end_the_refreshes_of_counts(server):
+    server.put("web")
+    server.put_periodic("backup")
+    server.faults["/v1/job/backup"] = TIMEOUT
+    server.read()
+    server.scales["default", "web"]["Running"] = 0
+    assert server.read_job("web").groups[0].running == 0
+
+
+def test_failed_schedule_is_read_again_although_the_counts_could_use_up_all_requests(server, monkeypatch):
+    for name in "abcde":
+        server.put(name, scale={"Healthy": 0})
+    server.put_periodic("backup")
+    server.faults["/v1/job/backup"] = ERROR
+    server.read()
+    server.faults.clear()
+    monkeypatch.setattr(session, "MAX_SINGLE_REQUESTS", 4)
+    monkeypatch.setattr(facts, "MAX_UNSETTLED", 3)
+    assert unread(server.read()) == []
