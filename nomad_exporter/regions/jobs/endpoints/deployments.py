@@ -169,8 +169,8 @@ def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> Liste
     deployment = Deployment(
         status=_status(entry, groups),
         version=entry.job_version,
-        wanted=sum(group.desired_total for group in groups),
-        healthy=sum(group.healthy_allocs for group in groups),
+        wanted=sum(max(0, group.desired_total) for group in groups),
+        healthy=sum(max(0, group.healthy_allocs) for group in groups),
         last_change=_last_change(entry, before, now),
         progress_deadline=to_seconds(max((group.progress_deadline for group in groups), default=0)),
     )

@@ -17,6 +17,8 @@ NAME_LIMIT = 1000
 Name = Annotated[str, msgspec.Meta(max_length=NAME_LIMIT)]
 Count = Annotated[int, msgspec.Meta(ge=-INTEGER_LIMIT, le=INTEGER_LIMIT)]
 """A number of allocations. A summary that has drifted can have a negative number."""
+ExactCount = Annotated[int, msgspec.Meta(ge=0, le=INTEGER_LIMIT)]
+"""A number of allocations that the server has counted for this response."""
 Nanoseconds = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 
 

@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.jobs.endpoints.fields import Count, Name, job_path
+from nomad_exporter.regions.jobs.endpoints.fields import ExactCount, Name, job_path
 from nomad_exporter.regions.jobs.endpoints.job_list import ListedJob
 from nomad_exporter.regions.jobs.model import Capability
 from nomad_exporter.regions.jobs.session import Request
@@ -17,11 +17,11 @@ from nomad_exporter.regions.jobs.session import Request
 class GroupScale(Struct, frozen=True, gc=False, rename="pascal"):
     """The live allocations of a task group, without canaries. Unlike a summary, these counts cannot drift."""
 
-    desired: Count
-    running: Count
-    placed: Count = 0
-    healthy: Count = 0
-    unhealthy: Count = 0
+    desired: ExactCount
+    running: ExactCount
+    placed: ExactCount = 0
+    healthy: ExactCount = 0
+    unhealthy: ExactCount = 0
 
 
 class Scale(Struct, frozen=True, gc=False):

@@ -103,3 +103,9 @@ def test_failure_that_nomad_collects_early_is_remembered_although_an_older_failu
     server.deployments.pop()
     server.deployments_index += 1
     assert server.read_job("web").deployment.version == 2
+
+
+def test_counts_that_have_drifted_below_zero_count_as_zero(server):
+    server.deploy("web", "running", group={"DesiredTotal": -1, "HealthyAllocs": -1})
+    deployment = server.read_job("web").deployment
+    assert (deployment.wanted, deployment.healthy) == (0, 0)

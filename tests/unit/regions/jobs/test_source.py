@@ -357,3 +357,10 @@ def test_failed_schedule_is_read_again_although_the_counts_could_use_up_all_requ
     monkeypatch.setattr(session, "MAX_SINGLE_REQUESTS", 4)
     monkeypatch.setattr(facts, "MAX_UNSETTLED", 3)
     assert unread(server.read()) == []
+
+
+@pytest.mark.parametrize("count", ["Desired", "Running", "Unhealthy"])
+def test_negative_count_leaves_the_job_unread(server, count):
+    server.put("web", scale={count: -1})
+    jobs = server.read()
+    assert (unread(jobs), jobs.failure.reason) == (["web"], FailureReason.DECODE)
