@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import lru_cache
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -17,6 +18,8 @@ MAX_YEARS = 5
 
 _MAX_SKIPPED = 3
 """How many launches in a row may fall into an hour that the change to summer time skips."""
+
+_ZONE_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_+-]*(/[A-Za-z][A-Za-z0-9_+-]*){0,3}")
 
 _CACHED_LAUNCHES = 4096
 _SECOND = timedelta(seconds=1)
@@ -48,6 +51,9 @@ def _load_zone(name: str) -> tzinfo:
     # UTC needs no database of time zones. The name "Local", for the zone of Nomad's leader, is in no database.
     if name in ("", "UTC"):
         return UTC
+    # ZoneInfo imports the directories in a name as packages, which can raise any exception.
+    if not _ZONE_NAME.fullmatch(name):
+        raise ValueError("time zone must be a name such as Europe/Berlin")
     return ZoneInfo(name)
 
 

@@ -133,3 +133,13 @@ def test_any_expression_has_a_later_due_time_or_none(fields):
     due = next_launch((" ".join(fields),), "America/New_York", SATURDAY)
 
     assert due is None or due > SATURDAY
+
+
+@pytest.mark.parametrize("time_zone", ["a/" * 499 + "b", "__init__/UTC"], ids=["deep", "module"])
+def test_time_zone_that_is_no_name_of_a_zone_gives_no_launch(time_zone):
+    assert next_launch(("@daily",), time_zone, 0.0) is None
+
+
+@pytest.mark.parametrize("time_zone", ["America/Argentina/Buenos_Aires", "America/Port-au-Prince", "Etc/GMT+1"])
+def test_time_zone_with_an_unusual_name_gives_a_launch(time_zone):
+    assert next_launch(("@daily",), time_zone, 0.0) is not None
