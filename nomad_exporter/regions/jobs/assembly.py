@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -157,8 +157,7 @@ def _with_outcome(job: Job, listed: ListedJob, answers: Answers) -> Job:
 
 def _with_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
     runs = answers.job_list.runs.get(listed.key, ())
-    active_runs = [run for run in runs if not run.has_ended]
-    names = {name for run in active_runs for name in run.summaries}
+    active_runs = _by_group(run for run in runs if not run.has_ended)
     schedule = answers.facts.schedules.of(listed)
     endings = answers.facts.endings
     lacks_details = False
@@ -168,11 +167,20 @@ def _with_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier |
         )
     return replace(
         job,
-        groups=tuple(_group(name, active_runs, answers) for name in sorted(names)),
+        groups=tuple(_group(name, active_runs[name], answers) for name in sorted(active_runs)),
         runs=sum_up_runs(listed, runs, endings, earlier, now),
         schedule=schedule,
         is_read=job.is_read and not lacks_details,
     )
+
+
+def _by_group(runs: Iterable[ListedJob]) -> Mapping[str, Sequence[ListedJob]]:
+    """Return the runs that have a task group, by the name of the group."""
+    by_group: dict[str, list[ListedJob]] = {}
+    for run in runs:
+        for name in run.summaries:
+            by_group.setdefault(name, []).append(run)
+    return by_group
 
 
 def _earlier(listed: ListedJob, before: Memory) -> Earlier | None:

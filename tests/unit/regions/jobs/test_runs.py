@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.support.job_server import CORE, EVERYTHING, START, allocation
+from tests.support.job_server import CORE, EVERYTHING, START, JobServer, allocation
+from tests.support.work import work
 
 HOUR = 3600
 EARLIER = START - 2 * HOUR
@@ -138,3 +139,15 @@ def test_result_of_a_mixed_run_stays_if_its_allocations_can_no_longer_be_read(se
     server.token = {"*": CORE}
     runs = server.read_job("backup").runs
     assert (runs.last_failure, runs.last_success, runs.last_unclear) == results
+
+
+def test_work_grows_in_proportion_if_each_run_has_a_group_of_its_own():
+    def work_for(number):
+        server = JobServer()
+        server.put_periodic("backup")
+        for launch in range(number):
+            run = server.put_run("backup", launch, "running")
+            server.jobs["default", run]["JobSummary"]["Summary"] = {f"group-{launch}": {"Running": 1}}
+        return work(server.read, package="nomad_exporter")
+
+    assert work_for(200) < 11 * work_for(20)
