@@ -264,6 +264,11 @@ class Exporter:
         self._regions.configure(subjects(config, self._discoveries, find_nodes))
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])
+        # A subject can also be disabled for some clusters only.
+        for subject in self._regions.subjects:
+            for region in self._agents.regions():
+                if not subject.covers(region):
+                    self._agents.clear(subject.source, [server.agent for server in self._agents.servers_of(region)])
 
     def _scheduled_polls(self) -> list[ScheduledPoll]:
         """Return all polls: of discovery, of regions and of agents, in the order in which they first run."""

@@ -1,0 +1,52 @@
+"""What the exporter gives a read of jobs, and what a reload discards."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.config.model import build_config
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from tests.support.recordings import situation
+from tests.support.scraping import parse_page
+from tests.support.simulated_exporter import RecordedTransport, SimulatedExporter
+
+pytestmark = pytest.mark.no_cover  # The simulation runs on greenlets.
+
+LEADER = "2.0.5/healthy/s2-leader"
+
+
+class ExporterOfClusters(SimulatedExporter):
+    """An exporter whose agents each form the cluster of their name. It reads the jobs of ``with_jobs``."""
+
+    with_jobs = frozenset({"a", "b"})
+
+    def _load_config(self):
+        agents = tuple(replace(agent, cluster=agent.name) for agent in super()._load_config().agents)
+        config = build_config(self._settings, agents)
+        return replace(config, jobs=replace(config.jobs, clusters=self.with_jobs))
+
+    def agents_with_failing_jobs(self):
+        samples = parse_page(self.get("/metrics").body.decode()).samples.get("nomad_exporter_poll_failing", ())
+        return {labels["agent"] for labels, value in samples if value and labels["source"] == "jobs"}
+
+
+def test_reload_that_ends_the_reads_of_one_cluster_discards_its_failure(monkeypatch):
+    get = RecordedTransport.get
+
+    def fail_for_jobs(transport, path, *arguments, **options):
+        if path.startswith("/v1/jobs"):
+            return Failure(FailureReason.DECODE, "not JSON")
+        return get(transport, path, *arguments, **options)
+
+    monkeypatch.setattr(RecordedTransport, "get", fail_for_jobs)
+    with closing(ExporterOfClusters(dict.fromkeys("ab", situation(LEADER)))) as exporter:
+        exporter.run(35.0)
+        assert exporter.agents_with_failing_jobs() == {"a", "b"}
+
+        exporter.with_jobs = frozenset({"a"})
+        exporter.reload()
+
+        assert exporter.agents_with_failing_jobs() == {"a"}
