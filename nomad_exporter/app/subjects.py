@@ -57,11 +57,19 @@ def subjects(
 
 
 def _jobs_poll(config: JobsConfig, find_nodes: FindNodes, server: Snapshot) -> Poll[Jobs]:
-    region = server.server_region
-    nodes = find_nodes(region) if region else None
     options = JobOptions(
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
-        eligible_nodes=nodes.answer.eligible_ids if nodes else None,
+        eligible_nodes=_eligible_nodes(find_nodes, server),
     )
     return jobs_poll(server, options)
+
+
+def _eligible_nodes(find_nodes: FindNodes, server: Snapshot) -> frozenset[str] | None:
+    """Return the IDs of the eligible nodes in the region of a server, or None if there is no recent list of nodes."""
+    region = server.server_region
+    nodes = find_nodes(region) if region else None
+    # An outdated list lacks the nodes that have joined since, and would hide every failure on them.
+    if nodes and server.last_poll_ended and nodes.is_fresh(server.last_poll_ended):
+        return nodes.answer.eligible_ids
+    return None

@@ -7,9 +7,18 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.app.subjects import subjects
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.nodes.model import Nodes
+from tests.support.answers import AGENT
+from tests.support.job_server import JobServer, allocation
+from tests.support.pages import recorded
 from tests.support.recordings import situation
+from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.scraping import parse_page
 from tests.support.simulated_exporter import RecordedTransport, SimulatedExporter
 
@@ -50,3 +59,18 @@ def test_reload_that_ends_the_reads_of_one_cluster_discards_its_failure(monkeypa
         exporter.reload()
 
         assert exporter.agents_with_failing_jobs() == {"a"}
+
+
+@pytest.mark.parametrize(("age", "missing"), [(1.0, ()), (3600.0, ("c1",))])
+def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing):
+    server = JobServer()
+    server.put("logs", Type="system", summary={"Running": 1, "Failed": 1})
+    server.allocations["logs"] = [allocation("failed")]
+    snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
+    listed_at = snapshot.last_poll_ended + -age
+    nodes_subject, jobs_subject = subjects(CONFIG, find_nodes=lambda _: listing)
+    listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER)
+
+    jobs = jobs_subject.requests(snapshot)(server.send, lambda: server.now, 10.0, None)
+
+    assert [job.missing_nodes for job in jobs.by_key.values()] == [missing]
