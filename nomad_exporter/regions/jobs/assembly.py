@@ -77,6 +77,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         is_stopped=listed.is_stopped,
         node_pool=listed.node_pool,
         meta=listed.meta,
+        # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
         is_read=namespace in answers.details.access,
         has_details=answers.details.covers(namespace),
     )
@@ -157,17 +158,15 @@ def _with_outcome(job: Job, listed: ListedJob, answers: Answers) -> Job:
 
 def _with_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
     runs = answers.job_list.runs.get(listed.key, ())
-    active_runs = _by_group(run for run in runs if not run.has_ended)
+    active_by_group = _by_group(run for run in runs if not run.has_ended)
     schedule = answers.facts.schedules.of(listed)
     endings = answers.facts.endings
-    lacks_details = False
-    if job.has_details and not job.is_stopped:
-        lacks_details = schedule is None or any(
-            endings.of(run) is None for run in runs_that_need_ending(runs, schedule)
-        )
+    needs_details = job.has_details and not job.is_stopped
+    lacks_ending = any(endings.of(run) is None for run in runs_that_need_ending(runs, schedule))
+    lacks_details = needs_details and (schedule is None or lacks_ending)
     return replace(
         job,
-        groups=tuple(_group(name, active_runs[name], answers) for name in sorted(active_runs)),
+        groups=tuple(_group(name, active_by_group[name], answers) for name in sorted(active_by_group)),
         runs=sum_up_runs(listed, runs, endings, earlier, now),
         schedule=schedule,
         is_read=job.is_read and not lacks_details,

@@ -145,7 +145,7 @@ class Runs(Struct, frozen=True, kw_only=True, gc=False):
     last_failure: float | None = None
     last_unclear: float | None = None
     idle_since: float
-    """A launch that was due after this time has certainly not happened.
+    """A time after which certainly no run was launched. The next launch is the first that is due after this time.
 
     This is the newest launch, or a later time if launches may have been skipped or not seen until then.
     """

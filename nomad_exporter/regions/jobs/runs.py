@@ -36,7 +36,7 @@ def sum_up_runs(
     idle_times = [job.submitted, last_launch or 0.0, _end_of_newest_run(runs, endings)]
     if earlier:
         idle_times.append(earlier.runs.idle_since)
-    if _may_have_missed_launch(job, runs, earlier):
+    if _has_gap_in_history(job, runs, earlier):
         idle_times.append(now)
     return Runs(
         active=len(active),
@@ -77,8 +77,12 @@ def _end_of_newest_run(runs: Sequence[ListedJob], endings: Facts[Ending]) -> flo
     return fact.value.ended or fact.first_read.wall
 
 
-def _may_have_missed_launch(job: ListedJob, runs: Sequence[ListedJob], earlier: Earlier | None) -> bool:
-    """Return whether a launch until now may be unknown to the exporter, or may rightly have been left out."""
+def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earlier | None) -> bool:
+    """Return whether the lack of a newer run proves no missed launch, so that due times must count from now.
+
+    That is so if Nomad may have collected a run that the exporter has never seen, or if the schedule may have been
+    switched off until now.
+    """
     if earlier is None:
         if job.launches <= len(runs):
             return False

@@ -29,7 +29,7 @@ _RESERVED_SHARE = 0.25
 
 _NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to read all jobs")
 
-_ABOUT_ONE_RESPONSE = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)
+_AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)
 """The failures after which a request about another job can still succeed."""
 
 
@@ -90,7 +90,7 @@ class Session:
         outcome = self.get(request)
         if isinstance(outcome, Failure) and not is_denied(outcome):
             self.report(outcome)
-            if outcome.is_leaderless or outcome.reason not in _ABOUT_ONE_RESPONSE:
+            if outcome.is_leaderless or outcome.reason not in _AFFECTS_ONE_REQUEST:
                 self._is_interrupted = True
         return outcome
 

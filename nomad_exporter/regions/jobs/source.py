@@ -62,8 +62,8 @@ def jobs_poll(server: Snapshot, options: JobOptions) -> Poll[Jobs]:
 def read_jobs(options: JobOptions, send: Send, clock: Clock, seconds: float, previous: Jobs | None) -> Jobs | Failure:
     """Read the jobs of a region within ``seconds``.
 
-    The jobs for which the time or the number of requests does not suffice count as not read. The next read goes on
-    with them.
+    If the time or the number of requests runs out, the remaining jobs count as not read. The next read goes on with
+    these jobs.
     """
     before: Memory = previous.memory if previous and previous.memory else Memory()
     if _is_too_old(options.version):

@@ -1,4 +1,4 @@
-"""Judges all jobs of a region after a read, and again only those that have changed."""
+"""Judges the jobs of a region after each read. A job that has not changed keeps its verdict until that expires."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | Non
     can_reuse = critical == previous.critical and now >= previous.judged_at
     has_same_jobs = jobs.by_key is previous.jobs.by_key or not (jobs.by_key or previous.by_key)
     if can_reuse and has_same_jobs and now < previous.valid_until:
-        return previous if _has_same_circumstances(jobs, previous.jobs) else replace(previous, jobs=jobs)
+        if _is_equal_except_for_jobs(jobs, previous.jobs):
+            return previous
+        return replace(previous, jobs=jobs)
 
     by_key = {}
     for key, job in jobs.by_key.items():
@@ -45,7 +47,7 @@ def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | Non
     return _summarize(critical, jobs, by_key, now)
 
 
-def _has_same_circumstances(new: Jobs, old: Jobs) -> bool:
+def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
     """Return whether two reads agree in everything but the jobs themselves."""
     names = (field.name for field in fields(Jobs) if field.name != "by_key")
     return all(getattr(new, name) == getattr(old, name) for name in names)

@@ -64,6 +64,7 @@ def judge_service(job: Job, now: float) -> JobVerdict:
     state, cause, advice = _diagnose(_Case(job, shortage, now))
     if job.deployment:
         cause = join_causes(cause, describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now)))
+    # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
     condition = shortage.condition if shortage.condition in JOB_STATES[state].conditions else None
     return build_verdict(
         job.key,
