@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from http import HTTPStatus
+from io import BytesIO
 
 from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
 
@@ -121,7 +122,7 @@ class _Reader:
         self._gzip: GzipDecoder | None = None
         self._body_size = 0  # As sent by the agent, before any decompression.
         self._new_chunks: list[bytes] = []
-        self._content = bytearray()
+        self._content = BytesIO()  # Unlike a bytearray, it becomes bytes without a copy.
 
     def close(self) -> None:
         """Drop the parser. It refers to this reader, so otherwise only the garbage collector would free both."""
@@ -153,7 +154,7 @@ class _Reader:
         if self._gzip and self._body_size:
             self._gzip.check_complete()
             compressed_size = self._body_size
-        return RawResponse(self._status, bytes(self._content), self._is_reusable, self._headers, compressed_size)
+        return RawResponse(self._status, self._content.getvalue(), self._is_reusable, self._headers, compressed_size)
 
     def _check_limits(self) -> None:
         if self._body_size > self._limits.body_limit:
@@ -180,7 +181,7 @@ class _Reader:
         self._new_chunks.clear()
         if self._gzip:
             piece = self._gzip.decompress(piece)
-        self._content += piece
+        self._content.write(piece)
 
     def on_message_begin(self) -> None:
         # The parser also calls this for bytes that follow a complete response. Such a connection must not be reused.
