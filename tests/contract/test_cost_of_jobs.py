@@ -137,6 +137,17 @@ def test_change_renders_only_its_job_and_replaces_only_the_texts_that_differ():
     ]
 
 
+def test_new_list_shares_its_unchanged_jobs_and_runs_with_the_old_list():
+    region = Region(SMALL)
+    before = region.entry.listing.answer.memory.answers.job_list
+
+    region.read(changes=3)
+
+    after = region.entry.listing.answer.memory.answers.job_list
+    assert sum(job is not before.jobs[key] for key, job in after.jobs.items()) == 3
+    assert [runs[0] is before.runs[key][0] for key, runs in after.runs.items()] == [True] * 10
+
+
 def test_scrape_has_the_lines_of_the_newest_read():
     region = Region(LARGE)
     before = gzip.decompress(region.scrape())

@@ -119,7 +119,7 @@ def read_job_list(session: Session, meta_keys: tuple[str, ...], previous: JobLis
         if index is not None and index == previous.index:
             return previous
     path = f"{_WHOLE_LIST}&meta=true" if meta_keys else _WHOLE_LIST
-    decode = partial(decode_job_list, meta_keys, session.began)
+    decode = partial(decode_job_list, meta_keys, session.began, previous=previous)
     outcome = session.get(Request(path, Capability.LIST_JOBS, decode, is_long=True))
     if isinstance(outcome, Failure) and outcome.reason is FailureReason.TOO_LARGE:
         return replace(outcome, remedy=_TOO_LARGE_REMEDY, has_partial_response=True)
@@ -159,19 +159,28 @@ _BODY = Decoder(list[msgspec.Raw])
 _ENTRY = Decoder(_Entry)
 
 
-def decode_job_list(meta_keys: tuple[str, ...], requested: Instant, reply: Reply) -> JobList:
-    """Decode the list. Raises TooMany beyond the limits, and ValueError or a msgspec error if the body is no list."""
+def decode_job_list(
+    meta_keys: tuple[str, ...], requested: Instant, reply: Reply, previous: JobList | None = None
+) -> JobList:
+    """Decode the list. An entry that equals its entry in the ``previous`` list stays the same object, to save memory.
+
+    Raises TooMany beyond the limits, and ValueError or a msgspec error if the body is no list.
+    """
     raw_entries = _BODY.decode(reply.body)
     if len(raw_entries) > ENTRIES_LIMIT:
         raise TooMany(f"more than {ENTRIES_LIMIT} jobs and periodic runs")
     jobs: dict[JobKey, ListedJob] = {}
     runs: dict[JobKey, list[ListedJob]] = {}
     invalid_entries = 0
+    old_entries = _entries_by_key(previous) if previous else {}
     for raw in raw_entries:
         listed = _decode_entry(raw, meta_keys)
         if listed is None:
             invalid_entries += 1
-        elif not listed.parent_id:
+            continue
+        if listed == old_entries.get(listed.key):
+            listed = old_entries[listed.key]
+        if not listed.parent_id:
             jobs[listed.key] = listed
         else:
             runs.setdefault(job_key(listed.namespace, listed.parent_id), []).append(listed)
@@ -185,6 +194,11 @@ def decode_job_list(meta_keys: tuple[str, ...], requested: Instant, reply: Reply
         meta_keys=meta_keys,
         requested=requested,
     )
+
+
+def _entries_by_key(job_list: JobList) -> dict[JobKey, ListedJob]:
+    runs = {run.key: run for own_runs in job_list.runs.values() for run in own_runs}
+    return {**job_list.jobs, **runs}
 
 
 def _decode_entry(raw: msgspec.Raw, meta_keys: tuple[str, ...]) -> ListedJob | None:
