@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import struct
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby
 
@@ -24,41 +25,79 @@ _LAST_BLOCK = b"\x03\x00"
 """The empty block that ends a deflate stream."""
 
 
-class SharedText(bytes):
-    """A text that is part of many responses. It keeps its compressed form from the first response that needs it."""
+@dataclass(frozen=True)
+class SharedText:
+    """A text that is part of many responses. It keeps its compressed form from the first response that needs it.
+
+    It does not keep its ``chunks`` joined, which would double their memory.
+    """
+
+    chunks: tuple[bytes, ...]
+
+    def __bytes__(self) -> bytes:
+        return b"".join(self.chunks)
+
+    def __len__(self) -> int:
+        return self._size
 
     @cached_property
     def deflated(self) -> bytes:
         """The text as deflate blocks."""
-        return _deflate(self)
+        return _deflate(bytes(self))
+
+    def continue_checksum(self, checksum: int) -> int:
+        """Return ``zlib.crc32(bytes(self), checksum)``, without joining the chunks each time."""
+        # A CRC is linear: the XOR of the checksums of two texts of equal size does not depend on what precedes them.
+        zeros = bytes(len(self))
+        return zlib.crc32(zeros, checksum) ^ self._checksum_xor_zeros
+
+    @cached_property
+    def _checksum_xor_zeros(self) -> int:
+        zeros = bytes(len(self))
+        return zlib.crc32(bytes(self)) ^ zlib.crc32(zeros)
+
+    @cached_property
+    def _size(self) -> int:
+        return sum(map(len, self.chunks))
 
 
-def compress(parts: Iterable[bytes]) -> bytes:
+Part = bytes | SharedText
+"""A part of an exposition."""
+
+
+def join(parts: Iterable[Part]) -> bytes:
+    """Return the concatenation of ``parts``."""
+    return b"".join(map(bytes, parts))
+
+
+def compress(parts: Iterable[Part]) -> bytes:
     """Return the concatenation of ``parts`` in the format gzip."""
     # Several gzip streams in a row would be simpler, and valid. But some HTTP clients read only the first stream.
     blocks = []
     checksum = 0
     size = 0
     for text in _join_unshared(parts):
-        blocks.append(text.deflated if isinstance(text, SharedText) else _deflate(text))
-        checksum = zlib.crc32(text, checksum)
+        if isinstance(text, SharedText):
+            blocks.append(text.deflated)
+            checksum = text.continue_checksum(checksum)
+        else:
+            blocks.append(_deflate(text))
+            checksum = zlib.crc32(text, checksum)
         size += len(text)
     trailer = struct.pack("<II", checksum, size % 2**32)
     return b"".join([_GZIP_HEADER, *blocks, _LAST_BLOCK, trailer])
 
 
-def _join_unshared(parts: Iterable[bytes]) -> list[bytes]:
-    """Return the long shared texts as they are, and the parts between them as one text each."""
-    texts: list[bytes] = []
+def _join_unshared(parts: Iterable[Part]) -> Iterator[Part]:
+    """Yield the long shared texts as they are, and the parts between them as one text each."""
     for is_shared, neighbours in groupby(parts, _is_long_and_shared):
         if is_shared:
-            texts.extend(neighbours)
+            yield from neighbours
         else:
-            texts.append(b"".join(neighbours))
-    return texts
+            yield join(neighbours)
 
 
-def _is_long_and_shared(part: bytes) -> bool:
+def _is_long_and_shared(part: Part) -> bool:
     return isinstance(part, SharedText) and len(part) >= MIN_SHARED_BYTES
 
 

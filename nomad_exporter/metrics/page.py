@@ -11,6 +11,7 @@ from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.catalogue import CATALOGUE
+from nomad_exporter.metrics.compression import Part
 from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
@@ -57,26 +58,22 @@ def render_page(
     return _join(_sections(rendered, agents, clusters, format))
 
 
-def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[bytes]:
+def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[Part]:
     """Render the series of what the servers know about their regions.
 
-    The parts of the result are not joined, so that the long texts of the listings need not be copied.
+    The parts of the result are not joined, so that the long texts of the listings need not be compressed again.
     """
     by_subject: dict[SubjectMetrics[Any, Any], list[RenderedListing]] = {}
     for listing in listings:
         by_subject.setdefault(listing.metrics, []).append(listing)
-    sections: list[_Section] = []
+    parts: list[Part] = []
     for metrics, own_listings in by_subject.items():
-        headers = {family.name: format_header(family.header, format) for family in metrics.families}
-        regions = [listing.region_chunks for listing in own_listings]
-        items = [listing.item_texts for listing in own_listings]
-        sections += _table_sections(metrics.region_families, regions, headers)
-        sections += _table_sections(metrics.item_families, items, headers)
-    parts = []
-    for header, chunks in sections:
-        texts = [chunk for chunk in chunks if chunk]
-        if texts:
-            parts += [header, *texts]
+        rows: list[Sequence[Part]] = [(*listing.region_chunks, *listing.item_texts) for listing in own_listings]
+        for index, family in enumerate(metrics.families):
+            texts = [row[index] for row in rows if row[index]]
+            if texts:
+                parts.append(format_header(family.header, format))
+                parts.extend(texts)
     return parts
 
 

@@ -56,7 +56,7 @@ def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> R
         metrics=metrics,
         region_chunks=render_table(metrics.region_families, InRegion(listing.region, listing.judgement), ""),
         item_chunks=item_chunks,
-        item_texts=_join_items(metrics, item_chunks.values(), previous),
+        item_texts=_texts_by_family(metrics, item_chunks.values(), previous),
         budget=budget,
         omitted={listing.subject.source.name: len(identities) - len(item_chunks)},
     )
@@ -68,15 +68,14 @@ def _render_item(listing: Listing[Any], item: Hashable) -> Chunks:
     return render_table(metrics.item_families, InRegion(listing.region, item), labels)
 
 
-def _join_items(
+def _texts_by_family(
     metrics: SubjectMetrics[Any, Any], items: Collection[Chunks], previous: RenderedListing | None
 ) -> tuple[SharedText, ...]:
     """Return the lines of each family. An unchanged text stays the same object, so it is not compressed again."""
     texts = []
     for index in range(len(metrics.item_families)):
-        text = b"".join(map(itemgetter(index), items))
+        text = SharedText(tuple(filter(None, map(itemgetter(index), items))))
         if previous and previous.item_texts[index] == text:
-            texts.append(previous.item_texts[index])
-        else:
-            texts.append(SharedText(text))
+            text = previous.item_texts[index]
+        texts.append(text)
     return tuple(texts)

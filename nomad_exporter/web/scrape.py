@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.compression import compress
+from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
@@ -29,6 +29,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     entries = select_agents(site, request)
     evaluations = evaluate_agents(site, entries, now)
     max_age = site.thresholds.max_age
+    parts: list[Part]
     if request.query_params.get("agent"):
         parts = [render_page(entries, evaluations, [], now, max_age, exposition_format)]
     else:
@@ -45,7 +46,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         body = compress(parts)
         headers["Content-Encoding"] = "gzip"
     else:
-        body = b"".join(parts)
+        body = join(parts)
     return Response(200, body, exposition_format.value, headers)
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.subjects import subjects
-from nomad_exporter.metrics.compression import compress
+from nomad_exporter.metrics.compression import compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.metrics.render_region import render_listing
@@ -156,7 +156,7 @@ def test_scrape_has_the_lines_of_the_newest_read():
 
     after = gzip.decompress(region.scrape())
     assert after != before
-    assert after == b"".join(render_regions([region.entry.rendered], Format.TEXT))
+    assert after == join(render_regions([region.entry.rendered], Format.TEXT))
 
 
 def test_scrape_does_no_work_for_each_job():

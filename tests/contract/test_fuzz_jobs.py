@@ -12,6 +12,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.job_differences import compare_jobs
 from nomad_exporter.changes.job_lines import job_fields
+from nomad_exporter.metrics.compression import join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.nomad.failures import Failure
@@ -87,7 +88,7 @@ class BrokenServer:
 
 
 def check_metrics(rendered):
-    text = b"".join([*render_regions([rendered], Format.OPENMETRICS), Format.OPENMETRICS.trailer]).decode()
+    text = join([*render_regions([rendered], Format.OPENMETRICS), Format.OPENMETRICS.trailer]).decode()
     samples = [sample for family in parse_openmetrics(text) for sample in family.samples]
     assert len({(sample.name, *sample.labels.items()) for sample in samples}) == len(samples)
     assert [sample for sample in samples if "_allocations_" in sample.name and sample.value < 0] == []

@@ -7,9 +7,13 @@ import zlib
 import pytest
 
 from nomad_exporter.metrics import compression
-from nomad_exporter.metrics.compression import MIN_SHARED_BYTES, SharedText, compress
+from nomad_exporter.metrics.compression import MIN_SHARED_BYTES, SharedText, compress, join
 
 LINES = b"".join(b'nomad_job_info{nomad_job="job-%d"} 1\n' % number for number in range(MIN_SHARED_BYTES // 10))
+
+
+def shared_text(text):
+    return SharedText(tuple(text.splitlines(keepends=True)))
 
 
 def decompress_first_stream(body):
@@ -25,26 +29,30 @@ def decompress_first_stream(body):
     "parts",
     [
         pytest.param([], id="nothing"),
-        pytest.param([b"", SharedText(b"")], id="empty"),
+        pytest.param([b"", shared_text(b"")], id="empty"),
         pytest.param([b"a\n", LINES], id="not shared"),
-        pytest.param([SharedText(LINES)], id="only shared"),
-        pytest.param([SharedText(LINES), SharedText(LINES[1:])], id="shared neighbours"),
-        pytest.param([LINES, SharedText(LINES[7:]), LINES, SharedText(b"short\n"), b"# EOF\n"], id="mixed"),
+        pytest.param([shared_text(LINES)], id="only shared"),
+        pytest.param([shared_text(LINES), shared_text(LINES[1:])], id="shared neighbours"),
+        pytest.param([LINES, shared_text(LINES[7:]), LINES, shared_text(b"short\n"), b"# EOF\n"], id="mixed"),
     ],
 )
 def test_parts_become_one_stream(parts):
     first = compress(parts)
     second = compress([b"other beginning\n", *parts])
 
-    assert decompress_first_stream(first) == b"".join(parts)
-    assert decompress_first_stream(second) == b"other beginning\n" + b"".join(parts)
+    assert decompress_first_stream(first) == join(parts)
+    assert decompress_first_stream(second) == b"other beginning\n" + join(parts)
+
+
+def test_parts_are_joined_in_their_order():
+    assert join([b"a\n", shared_text(b"b\nc\n"), b"d\n"]) == b"a\nb\nc\nd\n"
 
 
 def test_long_shared_text_is_compressed_once(monkeypatch):
     compressed = []
     deflate = compression._deflate
     monkeypatch.setattr(compression, "_deflate", lambda text: compressed.append(text) or deflate(text))
-    shared = SharedText(LINES)
+    shared = shared_text(LINES)
 
     compress([b"first\n", shared])
     compress([b"second\n", shared])
@@ -55,4 +63,4 @@ def test_long_shared_text_is_compressed_once(monkeypatch):
 def test_short_shared_texts_are_compressed_together():
     lines = LINES.splitlines(keepends=True)
 
-    assert compress(map(SharedText, lines)) == compress([LINES])
+    assert compress(map(shared_text, lines)) == compress([LINES])
