@@ -13,6 +13,7 @@ from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.nomad.sources import SOURCES, Source
+from nomad_exporter.regions.jobs.source import JOBS
 from tests.support.settings import settings
 
 _SUBJECTS = subjects(build_config(settings(), agents=()))
@@ -21,6 +22,9 @@ _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
 """The sources about an agent, followed by the sources about a region."""
+
+ONE_ENDPOINT_SOURCES = tuple(source for source in ALL_SOURCES if source is not JOBS)
+"""The sources whose answers are decoded from one kind of reply. Jobs are joined from several endpoints."""
 
 FAMILIES: tuple[Family[Any], ...] = (
     *(family for table in CATALOGUE for family in table),

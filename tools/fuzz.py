@@ -19,7 +19,7 @@ from nomad_exporter.nomad.sources import SELF, Reply, Source
 from tests.support.exporter import running
 from tests.support.framing import odd_request, odd_response, request_outcome, response_outcome
 from tests.support.fuzzing import STATUSES, bodies, mutated, outcome
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ONE_ENDPOINT_SOURCES
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +36,7 @@ Fuzzer = Callable[[Random], Trial]
 
 def fuzz_body(rng: Random) -> Trial:
     """Return a poll whose response has a recorded body with mutations."""
-    source: Source[Any] = rng.choice(ALL_SOURCES)
+    source: Source[Any] = rng.choice(ONE_ENDPOINT_SOURCES)
     reply = Reply(200 if rng.random() < 0.9 else rng.choice(STATUSES), mutated(rng, bodies(source)))
     return Trial(f"{source}, body", reply.body, lambda: outcome(source, reply) or "answer")
 

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.sources import SELF, Reply, Source
 from tests.support.framing import odd_response, response_outcome
 from tests.support.fuzzing import KEYS, STATUSES, TEXTS, VALUES, bodies, mutated, outcome
 from tests.support.profiles import scaled
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ONE_ENDPOINT_SOURCES
 
 LEAVES = st.sampled_from(TEXTS) | st.sampled_from(VALUES) | st.text() | st.integers() | st.floats()
 TREES = st.recursive(
@@ -35,7 +35,7 @@ def replies(source: Source[Any]) -> st.SearchStrategy[Reply]:
     return st.builds(Reply, st.just(200) | st.sampled_from(STATUSES), body)
 
 
-@pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
+@pytest.mark.parametrize("source", ONE_ENDPOINT_SOURCES, ids=str)
 @settings(
     max_examples=scaled(50), deadline=None, derandomize=True, database=None, suppress_health_check=list(HealthCheck)
 )

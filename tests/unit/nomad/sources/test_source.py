@@ -16,7 +16,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT
 from tests.support.answers import REFUSED, FakeClock, recorded
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ALL_SOURCES, ONE_ENDPOINT_SOURCES
 
 every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 
@@ -117,7 +117,7 @@ def test_only_health_is_decoded_with_status_500(source: Source[Any]) -> None:
     assert _reason(source.read(Reply(500, body))) is FailureReason.STATUS
 
 
-@every_source
+@pytest.mark.parametrize("source", ONE_ENDPOINT_SOURCES, ids=str)
 def test_html_page_is_a_decode_failure(source: Source[Any]) -> None:
     failure = source.read(Reply(200, b"<!doctype html><title>Nomad</title>"))
 

@@ -133,6 +133,11 @@ def test_read_fails_without_the_list_of_jobs_or_of_deployments(server, path):
     assert server.read().reason is FailureReason.TIMEOUT
 
 
+def test_html_page_instead_of_the_list_is_a_decode_failure(server):
+    server.faults["/v1/jobs"] = Reply(200, b"<!doctype html><title>Nomad</title>")
+    assert server.read() == Failure(FailureReason.DECODE, "response is not the expected JSON")
+
+
 def test_failed_list_of_evaluations_costs_only_the_reason(server):
     server.put("web", summary={"Queued": 1})
     server.faults["/v1/evaluations"] = ERROR
