@@ -10,6 +10,7 @@ from nomad_exporter.verdicts.jobs.report.entries import gap_entry, job_name, reg
 from nomad_exporter.verdicts.jobs.report.selection import JobSelection
 from nomad_exporter.verdicts.jobs.report.survey import Aspect, Survey
 from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 
 _ASPECTS: Mapping[Aspect, str] = {
     Aspect.DEPLOYMENTS: "deployments",
@@ -49,13 +50,18 @@ def _describe_not_ok(survey: Survey) -> Iterator[str]:
     unread = survey.counts[Condition.UNKNOWN]
     broken = survey.total - survey.counts[Condition.OK] - unread
     names = [
-        f"{job_name(placed, with_region=survey.has_several_regions)} ({placed.judged.verdict.finding})"
+        f"{job_name(placed, with_region=survey.has_several_regions)} ({_in_brief(placed.judged.verdict)})"
         for placed in survey.not_ok[:broken]
     ]
     if names:
         yield f"Not ok: {format_list(names, omitted=broken - len(names))}."
     if unread:
         yield f"Not read: {unread}."
+
+
+def _in_brief(verdict: JobVerdict) -> str:
+    # A finding alone can sound harmless, such as "2 of 2 running" after a failed deployment.
+    return f"{verdict.state}: {verdict.finding}"
 
 
 def _describe_deployments(survey: Survey) -> Iterator[str]:

@@ -58,7 +58,8 @@ def test_worst_job_of_all_regions_decides() -> None:
 
     assert first.startswith(
         "CRITICAL all jobs: given_up: 0 of 2 jobs ok in default/global, lab/global. "
-        "Not ok: shop/payments in lab/global (0 of 2 running), default/web in default/global (1 of 2 running)."
+        "Not ok: shop/payments in lab/global (given_up: 0 of 2 running), "
+        "default/web in default/global (partly_running: 1 of 2 running)."
     )
     assert jobs == [
         "CRITICAL shop/payments in lab/global jobs: given_up: 0 of 2 running; Nomad has given up.",
