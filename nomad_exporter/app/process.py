@@ -8,6 +8,7 @@ import os
 from collections.abc import Iterable, Sequence
 
 from nomad_exporter import __version__
+from nomad_exporter.app.allocator import release_large_blocks
 from nomad_exporter.app.exporter import SYSTEMD_CHORE, Exporter, LoadConfig
 from nomad_exporter.app.listeners import format_address, open_listeners
 from nomad_exporter.app.open_files import raise_file_limit, share_files
@@ -35,6 +36,7 @@ _log = logs.get_logger(__name__)
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
     gc.set_threshold(*GC_THRESHOLDS)
+    release_large_blocks()
     log = logs.set_up(config.log_level, config.log_format)
     web = CurrentWebConfig(
         config.server.web_config_file,

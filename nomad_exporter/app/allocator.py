@@ -1,0 +1,22 @@
+"""Makes the C library give large blocks of memory back to the operating system."""
+
+from __future__ import annotations
+
+import ctypes
+
+from nomad_exporter.nomad.sizes import MIB
+
+_M_TRIM_THRESHOLD = -1
+_M_MMAP_THRESHOLD = -3
+
+
+def release_large_blocks() -> None:
+    """Have blocks of a mebibyte or more released when they are freed. Do nothing if the C library lacks mallopt(3).
+
+    By default, glibc raises its thresholds to the largest block so far, and then keeps such blocks for each thread.
+    The list of 10,000 jobs has 7 MB, and any worker may read it.
+    """
+    mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
+    if mallopt:
+        mallopt(_M_MMAP_THRESHOLD, MIB)
+        mallopt(_M_TRIM_THRESHOLD, 2 * MIB)
