@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
-
 from nomad_exporter.nomad.sizes import MIB
 
 _M_TRIM_THRESHOLD = -1
@@ -16,7 +14,11 @@ def release_large_blocks() -> None:
     By default, glibc raises its thresholds to the largest block so far, and then keeps such blocks for each thread.
     The list of 10,000 jobs has 7 MB, and any worker may read it.
     """
-    mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
-    if mallopt:
-        mallopt(_M_MMAP_THRESHOLD, MIB)
-        mallopt(_M_TRIM_THRESHOLD, 2 * MIB)
+    try:
+        import ctypes
+
+        mallopt = ctypes.CDLL(None).mallopt
+    except (ImportError, OSError, AttributeError):
+        return  # Python can also be built without ctypes, or be linked statically.
+    mallopt(_M_MMAP_THRESHOLD, MIB)
+    mallopt(_M_TRIM_THRESHOLD, 2 * MIB)

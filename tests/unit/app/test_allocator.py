@@ -31,3 +31,11 @@ def test_freed_block_does_not_stay_resident():
     result = subprocess.run([sys.executable, "-c", _PROGRAM], capture_output=True, text=True, check=True)
 
     assert int(result.stdout) < 10_000_000
+
+
+def test_python_without_ctypes_can_run_the_exporter():
+    program = "import sys; sys.modules['ctypes'] = None\n"
+    program += "from nomad_exporter.app.allocator import release_large_blocks; release_large_blocks()"
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+
+    assert (result.returncode, result.stderr) == (0, "")
