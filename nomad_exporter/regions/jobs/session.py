@@ -27,7 +27,12 @@ MAX_SINGLE_REQUESTS = 2000
 _RESERVED_SHARE = 0.25
 """The share of the timeout in which no single request begins, so that a slow server leaves no request unfinished."""
 
-_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to read all jobs")
+_NO_TIME_LEFT = Failure(
+    FailureReason.TIMEOUT,
+    "no time left to read all jobs",
+    remedy="Check the load of the server and of the exporter. If --poll.jobs-interval is below 30s, raise it, because "
+    "a read may take only a third of that interval.",
+)
 
 _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReason.TOO_LARGE, FailureReason.REDIRECT)
 """The failures after which a request about another job can still succeed."""

@@ -84,7 +84,7 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
         yield f"Also without an answer: {format_list(others)}."
     if survey.not_checked and selection.job:
         # The verdict of a job that seems to run well already says what is not monitored.
-        yield "The token lacks the capability read-job."
+        yield "Facts that need the capability read-job were not read."
     elif survey.not_checked:
         aspects = ", ".join(_ASPECTS[aspect] for aspect in survey.not_checked)
         yield f"Not checked, because that needs the capability read-job: {aspects}."

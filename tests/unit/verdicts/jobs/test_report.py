@@ -209,7 +209,7 @@ def test_yes_says_what_was_not_checked(job: Job, aspects: list[str]) -> None:
 def test_yes_about_one_job_says_once_what_was_not_checked(job: Job) -> None:
     message = report([region_of(job)], job="web").answer.message
 
-    assert message.endswith(" not monitored. The token lacks the capability read-job.")
+    assert message.endswith(" not monitored. Facts that need the capability read-job were not read.")
 
 
 def test_region_without_any_job_is_a_yes_that_says_so() -> None:
