@@ -187,7 +187,7 @@ def _condition_changes(old: KnownJob, new: JudgedJob) -> _Changes:
         return
     if problem:
         yield problem, new.verdict
-    elif new.verdict.state not in _NO_RECOVERY:
+    elif new.verdict.ok and new.verdict.state not in _NO_RECOVERY:
         yield JobChange.RECOVERED, new.verdict
 
 

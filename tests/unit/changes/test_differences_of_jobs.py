@@ -187,3 +187,10 @@ def test_region_at_rest_costs_nothing_for_each_job() -> None:
     _, events = compare_jobs(known, [replace(first, known=replace(judged))])
 
     assert events == []
+
+
+def test_job_that_runs_fully_again_has_not_recovered_from_its_failed_deployment() -> None:
+    short = deploying(DeploymentStatus.FAILED, running=1)
+
+    assert story(short, FAILED) == []
+    assert story(short, RUNS) == ["job_recovered"]
