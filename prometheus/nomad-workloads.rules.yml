@@ -172,9 +172,11 @@ groups:
             then the events in `nomad alloc status`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
+      # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
       - alert: NomadAllocationsFailing
         expr: |
           sum without (task_group) (nomad:job_failing:count)
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
         for: 10m
         keep_firing_for: 5m
         labels:

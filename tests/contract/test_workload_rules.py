@@ -187,6 +187,11 @@ HARMLESS = {
     "agent that is down": changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
 }
 
+STOPPED_AT_25 = {
+    'nomad_job_state{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="crashes",'
+    'state="stopped",condition="ok"}': [(None, 25), (1, LONG)]
+}
+
 COURSES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
     case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
@@ -196,6 +201,7 @@ COURSES = [
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
     case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
+    case("failed job that is stopped ends", CRASHED | STOPPED_AT_25, {24: FAILING, 31: {}}),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
     case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
