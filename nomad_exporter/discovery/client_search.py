@@ -6,7 +6,6 @@ filter finds the other nodes, and each of them is then requested on its own.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
@@ -16,6 +15,7 @@ from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, node_details
+from nomad_exporter.nomad.versions import major_and_minor
 from nomad_exporter.regions.nodes.model import DOWN, Node, Nodes
 from nomad_exporter.regions.nodes.source import NODES_INDEX, matching_nodes
 
@@ -101,7 +101,7 @@ def _is_older(index: int | None, other_index: int | None) -> bool:
 def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Nodes | None) -> Clients:
     """Return the nodes, and which of them are selected or may have another port. Raises DiscoveryError."""
     user_filter = seed.seed.filter
-    can_filter = all(_version(server) >= FILTER_VERSION for server in gossip if server.status == "alive")
+    can_filter = all(major_and_minor(server.build) >= FILTER_VERSION for server in gossip if server.status == "alive")
     if user_filter and not can_filter:
         raise DiscoveryError(_NOMAD_TOO_OLD)
     only_name = seed.seed.only_node_name if can_filter else ""
@@ -120,12 +120,6 @@ def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Node
     if can_filter:
         needs_address_lookup = _matching_ids(ask, _limit_to_name(_other_port_filter(seed), only_name))
     return Clients(answer.listed, selected, needs_address_lookup)
-
-
-def _version(server: Member) -> tuple[int, ...]:
-    """Return the major and the minor version of a server."""
-    numbers = re.findall(r"[0-9]+", server.build)
-    return tuple(int(number) for number in numbers[:2])
 
 
 def _other_port_filter(seed: SeedInfo) -> str:

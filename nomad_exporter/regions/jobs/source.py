@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -15,6 +14,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply, Send
 from nomad_exporter.nomad.sources.source import Poll, Source
+from nomad_exporter.nomad.versions import major_and_minor
 from nomad_exporter.regions.jobs.assembly import Answers, Memory, assemble
 from nomad_exporter.regions.jobs.details import Details, read_details
 from nomad_exporter.regions.jobs.endpoints.job_list import PATH, JobList, read_job_list
@@ -48,8 +48,6 @@ OBSTACLES: Mapping[Obstacle, Failure] = {
 _SCALING_DENIED = Failure(
     FailureReason.UNAUTHORIZED, "the token lacks the capability read-job-scaling", remedy=_POLICY_REMEDY
 )
-
-_VERSION = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})")
 
 
 def jobs_poll(server: Snapshot, options: JobOptions) -> Poll[Jobs]:
@@ -93,8 +91,9 @@ def read_jobs(options: JobOptions, send: Send, clock: Clock, seconds: float, pre
 
 
 def _is_too_old(version: str) -> bool:
-    found = _VERSION.match(version)
-    return found is not None and (int(found[1]), int(found[2])) < OLDEST_VERSION
+    """Return whether Nomad is known to be too old. An unknown version is not."""
+    numbers = major_and_minor(version)
+    return len(numbers) == 2 and numbers < OLDEST_VERSION
 
 
 def _blocked_by(obstacle: Obstacle, options: JobOptions, before: Memory) -> Jobs | Failure:
