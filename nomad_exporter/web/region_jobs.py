@@ -29,7 +29,7 @@ def all_regions(agents: Store[Any], discoveries: Iterable[Discovery]) -> list[Re
 
 
 def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionJobs:
-    """Return the verdicts about the jobs of a region whose jobs are read, or else why there are none."""
+    """Return the verdicts about the jobs of a region, or why there are none. Jobs must be switched on there."""
     listing = regions.get(region, JOBS)
     if listing is None:
         return RegionJobs(region, _explain_gap(GapReason.UNREAD, agents.servers_of(region)))

@@ -41,8 +41,8 @@ def read_details(
 ) -> Details | Failure:
     """Read the details about the jobs in these namespaces, as far as the token allows.
 
-    Return a failure if the deployments cannot be read for another reason than the token. Without its failed
-    deployment, a job would look healthy.
+    If the token is at fault, return no details. If the deployments cannot be read for any other reason, return the
+    failure, because a job with a failed deployment would otherwise look healthy.
     """
     index = session.get(DEPLOYMENTS_INDEX)
     if isinstance(index, Failure):

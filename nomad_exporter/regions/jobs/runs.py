@@ -78,7 +78,7 @@ def _end_of_newest_run(runs: Sequence[ListedJob], endings: Facts[Ending]) -> flo
 
 
 def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earlier | None) -> bool:
-    """Return whether the lack of a newer run proves no missed launch, so that due times must count from now.
+    """Return whether due times must count from now, because the exporter cannot tell if a launch was missed.
 
     That is so if Nomad may have collected a run that the exporter has never seen, or if the schedule may have been
     switched off until now.
@@ -86,9 +86,9 @@ def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earl
     if earlier is None:
         if job.launches <= len(runs):
             return False
-        # Nomad collects the oldest runs first, but never an active run. So newer runs than that may be gone.
+        # Nomad never collects an active run. If the newest listed run is active, later runs may already be gone.
         return not runs or not max(runs, key=launch_time).has_ended
-    # A job that was reverted to an enabled version has the old time of that version.
+    # A revert can switch the schedule on again, and keeps the submit time of the old version.
     if job.spec_index != earlier.job.spec_index and job.submitted <= earlier.job.submitted:
         return True
     last_launch = earlier.runs.last_launch or 0.0
