@@ -23,6 +23,7 @@ from nomad_sim.sockets import Address
 from tests.support import prometheus
 from tests.support.clusters import client_setups, server_setups
 from tests.support.exporter import run, running
+from tests.support.guide import yaml_block
 from tests.support.sim_cluster import SimCluster, running_loop
 from tests.support.waiting import PATIENCE, eventually_equal
 
@@ -112,7 +113,7 @@ def test_seed_with_a_name_needs_no_server_name_either(env):
 def test_prometheus_scrapes_every_agent_as_documented(env, tmp_path):
     for name, variable in {"ca": "NOMAD_CACERT", "cli": "NOMAD_CLIENT_CERT", "cli-key": "NOMAD_CLIENT_KEY"}.items():
         shutil.copy(env[variable], tmp_path / f"{name}.pem")
-    *_, text = re.findall(r"```yaml\n(scrape_configs:.+?)```", (ROOT / "docs/prometheus.md").read_text(), re.DOTALL)
+    text = yaml_block("job_name: nomad-servers")
 
     with running("--nomad.discover", env=env) as exporter:
         eventually_equal(lambda: exporter.get("/sd").text.count("targets"), 2)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import yaml
 
+from tests.support.guide import yaml_block
 from tests.support.real_tools import require_tool
 
 ROOT = Path(__file__).parents[2]
@@ -18,6 +19,15 @@ def test_prometheus_accepts_its_configuration() -> None:
     subprocess.run(
         [require_tool("promtool"), "check", "config", ROOT / "examples/prometheus.yml"], check=True, capture_output=True
     )
+
+
+def test_guide_prints_the_scrape_job_of_the_example() -> None:
+    example = yaml.safe_load((ROOT / "examples/prometheus.yml").read_text())
+    printed = yaml_block("job_name: nomad-agents").replace("exporter.example.org", "localhost")
+
+    [scrape_job] = yaml.safe_load(printed)["scrape_configs"]
+
+    assert scrape_job in example["scrape_configs"]
 
 
 def test_containers_use_files_of_the_repository() -> None:

@@ -9,7 +9,6 @@ import json
 import re
 from collections.abc import Callable, Iterator
 from functools import partial
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -19,14 +18,15 @@ import yaml
 from tests.support import prometheus
 from tests.support.agents import RecordedAgent, refusing
 from tests.support.exporter import POLL_ONCE, running
+from tests.support.guide import GUIDE, yaml_block
 from tests.support.prometheus import Row
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually
 
-PAGE = (Path(__file__).parents[2] / "docs/prometheus.md").read_text()
-(COUNT_OF_AGENTS,) = re.findall(r"```promql\n(.+?)```", PAGE, re.DOTALL)
-STATIC, NOMAD, *_ = re.findall(r"```yaml\n(scrape_configs:.+?)```", PAGE, re.DOTALL)
-(DROP,) = re.findall(r"```yaml\n(    metric_relabel_configs:.+?)```", PAGE, re.DOTALL)
+(COUNT_OF_AGENTS,) = re.findall(r"```promql\n(.+?)```", GUIDE, re.DOTALL)
+STATIC = yaml_block("job_name: nomad\n")
+NOMAD = yaml_block("job_name: nomad-nodes")
+DROP = yaml_block("metric_relabel_configs")
 
 Query = Callable[..., list[Row]]
 """``Prometheus.query`` for a time at which the newest scrape of each job had succeeded."""
