@@ -3,18 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import Any
 
+from nomad_sim import layout
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent, Server, State
+from nomad_sim.model.clients import Client
 from nomad_sim.model.cluster import Cluster
-from nomad_sim.model.jobs.catalogue import CRASHES, SUBMITTED, TOO_BIG
+from nomad_sim.model.drivers import Health
+from nomad_sim.model.jobs.catalogue import CRASHES, LEAKS, SUBMITTED, TOO_BIG
 from nomad_sim.runtime import ClusterServer
 from nomad_sim.sockets import ListenError, PortInUse
 from nomad_sim.versions import VERSIONS
 
 OLDER_VERSION = VERSIONS["1.10"]
 """The version of an agent after ``downgrade``."""
+
+BLOCKED_METRICS = ("nomad.nomad.job_summary", "nomad.client.host")
+"""What the telemetry of an agent lacks after ``filter-telemetry``."""
+
+SPOT_POOL = "spot"
+SPOT_CLASS = "preemptible"
 
 EXPORTER_TOKEN = "monitoring"  # noqa: S105  # a name, not a secret
 """The name of the exporter's token."""
@@ -59,6 +69,20 @@ def _operation(change: Callable[[Cluster, str], None]) -> Callable[[ClusterServe
             raise ConflictError(str(error.args[0])) from None
 
     return apply
+
+
+async def _add_client(server: ClusterServer, name: str, **changes: Any) -> None:
+    """Start a new client that is like the client ``name``, except for these fields of its setup."""
+    model = next(setup for setup in server.setups if setup.full_name == name)
+    try:
+        await server.add(layout.new_client_setup(server.setups, replace(model, **changes)))
+    except ListenError as error:
+        raise ConflictError(str(error)) from None
+
+
+async def _replace_client(server: ClusterServer, name: str) -> None:
+    await _add_client(server, name)
+    await server.remove(name)
 
 
 _ALIVE = frozenset({State.RUNNING, State.PAUSED})
@@ -127,6 +151,49 @@ FAULTS: Mapping[str, Fault] = {
         "place allocations on a client again",
         client_only=True,
     ),
+    "disconnect": Fault(
+        _operation(Cluster.disconnect),
+        "partition a client whose allocations may outlast that: its node is disconnected for an hour, then down",
+        "heal",
+        client_only=True,
+    ),
+    "block-http": Fault(
+        _cluster_method(Cluster.block_http),
+        "refuse connections to a client, which still sends heartbeats, as behind NAT or a firewall",
+        "unblock-http",
+        client_only=True,
+    ),
+    "unblock-http": Fault(
+        _cluster_method(Cluster.unblock_http), "accept connections to a client again", client_only=True
+    ),
+    "stop-docker": Fault(
+        _cluster_method(Cluster.stop_docker),
+        "stop the Docker daemon of a client, so that its task driver is unhealthy",
+        "start-docker",
+        client_only=True,
+    ),
+    "start-docker": Fault(
+        _cluster_method(Cluster.start_docker), "start the Docker daemon of a client", client_only=True
+    ),
+    "add-client": Fault(
+        _add_client, "start a client with a new name and ID, in the same node pool and class", client_only=True
+    ),
+    "add-spot-client": Fault(
+        lambda server, name: _add_client(server, name, node_pool=SPOT_POOL, node_class=SPOT_CLASS),
+        f"start a client in the node pool {SPOT_POOL}, with the class {SPOT_CLASS}",
+        client_only=True,
+    ),
+    "replace": Fault(
+        _replace_client,
+        "remove a client without a drain and add another one, as when a spot machine is reclaimed",
+        client_only=True,
+    ),
+    "collect-nodes": Fault(
+        _operation(Cluster.collect_nodes),
+        "remove the nodes that are down from the list of nodes, as garbage collection does after a day",
+        states=_RUNNING,
+        server_only=True,
+    ),
     "run-big-job": Fault(
         _operation(lambda cluster, name: cluster.jobs_of(name).run(TOO_BIG)),
         "submit a job that needs more CPU than any client has",
@@ -137,6 +204,13 @@ FAULTS: Mapping[str, Fault] = {
     "run-crashing-job": Fault(
         _operation(lambda cluster, name: cluster.jobs_of(name).run(CRASHES)),
         "submit a job whose tasks crash at each start",
+        "purge-jobs",
+        _RUNNING,
+        server_only=True,
+    ),
+    "run-leaking-job": Fault(
+        _operation(lambda cluster, name: cluster.jobs_of(name).run(LEAKS)),
+        "submit a job whose task is killed for lack of memory once a minute",
         "purge-jobs",
         _RUNNING,
         server_only=True,
@@ -177,6 +251,12 @@ FAULTS: Mapping[str, Fault] = {
         _ALIVE,
         acl_only=True,
     ),
+    "filter-telemetry": Fault(
+        lambda server, name: server.restart(name, blocked_metrics=BLOCKED_METRICS),
+        "restart the process without the summaries of jobs and the metrics of its machine in its telemetry",
+        "restart",
+        _ALIVE,
+    ),
     "restart": Fault(ClusterServer.restart, "restart the process with its initial setup", states=_ALIVE),
     "remove": Fault(ClusterServer.remove, "kill the agent for good; the exporter no longer monitors it"),
 }
@@ -193,6 +273,18 @@ _SERVER_PROBLEMS: Mapping[str, Callable[[Server], bool]] = {
     "disk full": lambda server: server.raft.has_full_disk,
     "state machine hung": lambda server: server.raft.state_machine.is_hung and not server.is_overloaded,
 }
+
+
+_CLIENT_PROBLEMS: Mapping[str, Callable[[Client], bool]] = {
+    "HTTP blocked": lambda client: client.is_http_blocked,
+    "Docker stopped": lambda client: client.docker is not Health.HEALTHY,
+}
+
+
+def client_problems(agent: Agent) -> list[str]:
+    """Return the faults of the machine of a client, as phrases for people."""
+    client = agent.client
+    return [text for text, is_active in _CLIENT_PROBLEMS.items() if is_active(client)] if client else []
 
 
 def server_problems(agent: Agent) -> list[str]:

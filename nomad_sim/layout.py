@@ -74,6 +74,18 @@ def new_server_setup(setups: Iterable[Setup], region: str) -> Setup:
     )
 
 
+def new_client_setup(setups: Iterable[Setup], model: Setup) -> Setup:
+    """Return the setup of an additional client that is like ``model``, but has a new name and a new ID.
+
+    The client's ports follow the highest port of ``setups``.
+    """
+    known = list(setups)
+    name = f"c{sum(not setup.server for setup in known) + 1}"
+    port = max(setup.http for setup in known) + PORT_STEP
+    rng = random.Random(f"{model.id} {name}")  # noqa: S311  # randomness of a simulation, not a secret
+    return replace(model, name=name, id=random_uuid(rng), http=port, rpc=port + 1, serf=port + 2)
+
+
 def exporter_name(setup: Setup, multi_region: bool) -> str:
     """Return the exporter's name of an agent: its own name, or its full name if there are several regions."""
     return setup.full_name if multi_region else setup.name

@@ -5,7 +5,7 @@ from __future__ import annotations
 from textwrap import fill
 from typing import NamedTuple
 
-from nomad_sim.faults import FAULTS, server_problems
+from nomad_sim.faults import FAULTS, client_problems, server_problems
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.describe import describe_actions, describe_roles
 from nomad_sim.incidents.runner import IncidentRunner
@@ -116,9 +116,11 @@ def role(agent: Agent) -> str:
 
 
 def problems(agent: Agent) -> list[str]:
-    """Return the faults inside a running server, and ``writes wait`` for a leader that does not answer its writes."""
-    if agent.server is None or not agent.is_running:
+    """Return the faults inside a running agent, and ``writes wait`` for a leader that does not answer its writes."""
+    if not agent.is_running:
         return []
+    if agent.server is None:
+        return client_problems(agent)
     waiting = ["writes wait"] if agent.server.is_leader and not agent.server.raft.has_answered_writes else []
     return [*server_problems(agent), *waiting]
 

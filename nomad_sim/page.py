@@ -20,6 +20,7 @@ from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.layout import exporter_name
 from nomad_sim.listing import JobRow, problems, role
 from nomad_sim.model.agents import Agent
+from nomad_sim.model.drivers import Health
 
 if TYPE_CHECKING:
     from jinja2 import Template
@@ -54,7 +55,11 @@ class View:
     def faults(self, agent: Agent) -> list[str]:
         """Return the faults that can be applied to an agent now."""
         has_full_disk = agent.server is not None and agent.server.raft.has_full_disk
+        is_blocked = agent.client is not None and agent.client.is_http_blocked
+        has_docker = agent.client is not None and agent.client.docker is Health.HEALTHY
         needless = {
+            "block-http" if is_blocked else "unblock-http",
+            "start-docker" if has_docker else "stop-docker",
             "partition" if agent.name in self.partitioned else "heal",
             "fill-disk" if has_full_disk else "free-disk",
         }

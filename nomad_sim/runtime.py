@@ -13,7 +13,6 @@ from nomad_sim.api.application import application
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.certificates import expire_certificate, server_context
 from nomad_sim.listener import TOO_MANY_CONNECTIONS, Listener
-from nomad_sim.model.agents import State
 from nomad_sim.setup import Setup, Tls
 from nomad_sim.sockets import Address, ListenError
 
@@ -57,10 +56,10 @@ class ClusterServer:
         self.cluster.advance(self._clock())
         async with self._lock:
             for name, listener in list(self._listeners.items()):
-                if self.cluster.world.agents[name].state is State.DEAD:
-                    await listener.stop()
-                else:
+                if self.cluster.world.agents[name].accepts_connections:
                     await listener.start()
+                else:
+                    await listener.stop()
 
     async def run(self) -> None:
         """Tick until cancelled."""

@@ -34,6 +34,8 @@ class Setup:
     client: bool = False
     region: str = "global"
     datacenter: str = "dc1"
+    node_pool: str = "default"
+    node_class: str = ""
     version: Version = NEWEST
     bootstrap_expect: int = 0
     nonvoter: bool = False
@@ -45,6 +47,8 @@ class Setup:
     tls: Tls | None = None
     enable_debug: bool = False
     prometheus_metrics: bool = False
+    blocked_metrics: tuple[str, ...] = ()
+    """The prefixes that ``prefix_filter`` removes from the telemetry, such as ``nomad.client.host``."""
     encrypted: bool = False
     """Whether gossip is encrypted."""
     sets_name: bool = True

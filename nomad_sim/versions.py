@@ -52,6 +52,8 @@ class Version:
     """Whether force-leave supports ``prune``, which removes the member."""
     node_pools: bool = True
     """Whether nodes belong to node pools."""
+    has_last_drain: bool = True
+    """Whether a node has the key ``LastDrain``, as it does since Nomad 1.1."""
     pages: bool = True
     """Whether lists can be requested in pages; otherwise, the parameters are ignored."""
     allocations_move_nodes_index: bool = True
@@ -123,7 +125,7 @@ _V1_2 = replace(
     unhealthy_has_content_type=True,
     compresses_empty=False,
 )
-_V0_12 = replace(_V1_2, series="0.12", build="0.12.12", go="go1.14.15", raft_protocol=2)
+_V0_12 = replace(_V1_2, series="0.12", build="0.12.12", go="go1.14.15", raft_protocol=2, has_last_drain=False)
 
 _ALL = (_V2_0, _V1_10, _V1_6, _V1_2, _V0_12)
 

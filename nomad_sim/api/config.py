@@ -52,14 +52,14 @@ def _from_setup(setup: Setup) -> dict[str, Any]:
         "Addresses": {"HTTP": setup.host, "RPC": setup.host, "Serf": setup.host},
         "AdvertiseAddrs": _advertise_addrs(setup),
         "BindAddr": setup.host,
-        "Client": {"Enabled": setup.client, "Servers": list(setup.servers) or None},
+        "Client": _client(setup),
         "Datacenter": setup.datacenter,
         "EnableDebug": setup.enable_debug,
         "NodeName": setup.name if setup.sets_name else "",
         "Ports": {"HTTP": setup.http, "RPC": setup.rpc, "Serf": setup.serf},
         "Region": setup.region,
         "Server": _server(setup),
-        "Telemetry": dict.fromkeys(_TELEMETRY, setup.prometheus_metrics),
+        "Telemetry": _telemetry(setup),
         "TLSConfig": _tls(setup.tls) if setup.tls else {},
         "Version": {"Version": setup.version.build},
     }
@@ -69,6 +69,16 @@ def _advertise_addrs(setup: Setup) -> dict[str, str]:
     # Nomad adds the port to the serf address of servers only.
     serf = setup.serf_address if setup.server else setup.host
     return {"HTTP": join_host_port(setup.host, setup.http), "RPC": setup.rpc_address, "Serf": serf}
+
+
+def _client(setup: Setup) -> dict[str, Any]:
+    client = {"Enabled": setup.client, "NodeClass": setup.node_class, "Servers": list(setup.servers) or None}
+    return {**client, "NodePool": setup.node_pool} if setup.version.node_pools else client
+
+
+def _telemetry(setup: Setup) -> dict[str, Any]:
+    prefix_filter = [f"-{prefix}" for prefix in setup.blocked_metrics]
+    return {**dict.fromkeys(_TELEMETRY, setup.prometheus_metrics), "PrefixFilter": prefix_filter or None}
 
 
 def _server(setup: Setup) -> dict[str, Any]:

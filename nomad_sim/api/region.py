@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -10,13 +10,14 @@ from nomad_sim import go
 from nomad_sim.api.filters import matches
 from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader
 from nomad_sim.api.http import JSON, ApiRequest, ApiResponse, Pending, error_response, json_response
+from nomad_sim.api.nodes import node_stub, whole_node
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.autopilot import ServerStats, is_healthy, member_of
-from nomad_sim.model.nodes import READY, Drain, Node
+from nomad_sim.model.nodes import Node
 from nomad_sim.model.raft import LEADER
 from nomad_sim.model.raft_log import VOTER, Peer
 from nomad_sim.model.world import World
-from nomad_sim.versions import Version
+from nomad_sim.setup import Setup
 
 NODE_PREFIX = "/v1/node/"
 
@@ -79,22 +80,22 @@ def list_nodes(world: World, agent: Agent, request: ApiRequest) -> ApiResponse |
     selected = [nodes[id_] for id_ in sorted(nodes) if id_.startswith(request.first("prefix"))]
     if target.setup.version.pages and (expression := request.first("filter")):
         try:
-            selected = [node for node in selected if matches(expression, _node(node))]
+            selected = [node for node in selected if matches(expression, whole_node(node))]
         except ValueError as error:
             return error_response(agent.setup.version, 400, f"failed to read filter expression: {error}")
     page, following = _paginate(selected, request) if target.setup.version.pages else (selected, [])
-    response = json_response([_node_stub(node) for node in page], request)
+    response = json_response([node_stub(node) for node in page], request)
     token = {"X-Nomad-Nexttoken": following[0].setup.id} if following else {}
-    index = _index_of_list(nodes.values(), target.setup.version)
+    index = _index_of_list(world, target.setup)
     return replace(response, headers={**query_headers(world, target, index), **token})
 
 
-def _index_of_list(nodes: Collection[Node], version: Version) -> int:
+def _index_of_list(world: World, server: Setup) -> int:
     """Return the index of the newest write to the table of nodes, or 1 if the table is empty."""
-    indexes = [node.modify_index for node in nodes]
-    if version.allocations_move_nodes_index:
-        indexes += [node.allocation_index for node in nodes]
-    return max(indexes, default=1)
+    indexes = [1, world.nodes_index(server.region)]
+    if server.version.allocations_move_nodes_index:
+        indexes += [node.allocation_index for node in world.nodes[server.region].values()]
+    return max(indexes)
 
 
 def _paginate(nodes: Sequence[Node], request: ApiRequest) -> tuple[Sequence[Node], Sequence[Node]]:
@@ -113,7 +114,7 @@ def read_node(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | 
     node = world.nodes[target.setup.region].get(request.path.removeprefix(NODE_PREFIX))
     if node is None:
         return error_response(agent.setup.version, 404, "node not found")
-    return replace(json_response(_node(node), request), headers=query_headers(world, target, node.modify_index))
+    return replace(json_response(whole_node(node), request), headers=query_headers(world, target, node.modify_index))
 
 
 def query_headers(world: World, server: Agent, index: int) -> dict[str, str]:
@@ -172,54 +173,3 @@ def _server_health(world: World, leader: Agent, peer: Peer) -> dict[str, Any]:
         "Voter": peer.suffrage == VOTER,
         "StableSince": NEVER if since is None else go.rfc3339(since),
     }
-
-
-def _node(node: Node) -> dict[str, Any]:
-    """Return the node as ``GET /v1/node/:node_id`` does, without the resources and the fingerprints."""
-    setup = node.setup
-    stub = {key: value for key, value in _node_stub(node).items() if key not in ("Address", "Version", "Drain")}
-    attributes = {
-        "kernel.name": "linux",
-        "nomad.version": setup.version.build,
-        "unique.hostname": setup.name,
-        "unique.network.ip-address": setup.host,
-    }
-    return {
-        **stub,
-        "Attributes": attributes,
-        "DrainStrategy": None,
-        "HTTPAddr": go.join_host_port(setup.host, setup.http),
-        "Links": {},
-        "Meta": {},
-        "SecretID": "",
-        "StatusUpdatedAt": int(node.last_heartbeat + (0 if node.status == READY else node.ttl)),
-        "TLSEnabled": setup.tls is not None,
-    }
-
-
-def _last_drain(drain: Drain) -> dict[str, Any]:
-    started, updated = go.rfc3339(drain.started), go.rfc3339(drain.updated)
-    return {"AccessorID": "", "Meta": None, "StartedAt": started, "Status": drain.status, "UpdatedAt": updated}
-
-
-def _node_stub(node: Node) -> dict[str, Any]:
-    setup = node.setup
-    ready = node.status == READY
-    stub = {
-        "Address": setup.host,
-        "ID": setup.id,
-        "Datacenter": setup.datacenter,
-        "Name": setup.name,
-        "NodeClass": "",
-        "Version": setup.version.build,
-        "Drain": node.is_draining,
-        "SchedulingEligibility": "eligible" if node.eligible else "ineligible",
-        "Status": node.status,
-        "StatusDescription": "" if ready else "node TTL expired",
-        "Drivers": {"raw_exec": {"Attributes": {"driver.raw_exec": "true"}, "Detected": True, "Healthy": ready}},
-        "HostVolumes": None,
-        "LastDrain": _last_drain(node.last_drain) if node.last_drain else None,
-        "CreateIndex": node.create_index,
-        "ModifyIndex": node.modify_index,
-    }
-    return {**stub, **({"NodePool": "default"} if setup.version.node_pools else {})}

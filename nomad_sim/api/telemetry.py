@@ -8,14 +8,17 @@ from uuid import UUID, uuid5
 from nomad_sim.api.http import ApiRequest, ApiResponse, error_response
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.jobs.state import COMPLETE, FAILED, PENDING, RUNNING, Job
-from nomad_sim.model.jobs.tasks import restarts
-from nomad_sim.model.nodes import DOWN, READY
+from nomad_sim.model.jobs.tasks import memory_kills, restarts
+from nomad_sim.model.nodes import DISCONNECTED, DOWN, READY
 from nomad_sim.model.world import World
 
 LOAD = "load"
 """The job of the allocations that the leader starts and stops by itself. Only the telemetry has this job."""
 
 STATUSES = ("queued", "starting", "running", "complete", "failed", "lost", "unknown")
+
+_STATUS_OF_LOAD = {READY: "running", DISCONNECTED: "unknown", DOWN: "lost"}
+"""The status of the allocations of ``LOAD``, by the status of their node."""
 
 MIB = 2**20
 
@@ -31,7 +34,9 @@ def metrics(world: World, agent: Agent, request: ApiRequest) -> ApiResponse:
     lines = list(_server(world, agent)) if agent.server else []
     if agent.client:
         lines += (*_machine(world, agent, agent.client.allocations), *_tasks(world, agent, agent.client.allocations))
-    return ApiResponse(200, "".join(sorted(lines)).encode(), "text/plain; version=0.0.4")
+    blocked = tuple(prefix.replace(".", "_") for prefix in agent.setup.blocked_metrics)
+    allowed = (line for line in lines if not line.startswith(blocked))
+    return ApiResponse(200, "".join(sorted(allowed)).encode(), "text/plain; version=0.0.4")
 
 
 def _lines(prefix: str, values: Mapping[str, float], **labels: str) -> list[str]:
@@ -55,9 +60,12 @@ def _server(world: World, agent: Agent) -> Iterator[str]:
     }
     yield from _lines("nomad", queues)
     if is_leader:
-        running, lost = (sum(node.allocations for node in nodes if node.status == each) for each in (READY, DOWN))
+        load = {
+            status: sum(node.allocations for node in nodes if node.status == of_node)
+            for of_node, status in _STATUS_OF_LOAD.items()
+        }
         yield from _lines("nomad_job_status", {"running": 1 + sum(job.status == RUNNING for job in jobs)})
-        yield from _summary(LOAD, "default", "main", running=running, lost=lost)
+        yield from _summary(LOAD, "default", "main", **load)
     for job in jobs:
         yield from _job(job)
 
@@ -134,7 +142,8 @@ def _counters(world: World, agent: Agent, job: Job) -> Iterator[str]:
         if each.node_id == agent.setup.id and not is_expired:
             ends = {status: int(each.status == status) for status in (COMPLETE, FAILED)}
             count = 0 if each.status == FAILED else restarts(each, world.now, world.timing)
-            yield from _task(name, namespace, each.group, each.id, restart=count, **ends)
+            kills = memory_kills(each, world.now, world.timing)
+            yield from _task(name, namespace, each.group, each.id, restart=count, oom_killed=kills, **ends)
 
 
 def _task(job: str, namespace: str, group: str, allocation_id: str, **values: int) -> list[str]:

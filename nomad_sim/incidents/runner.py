@@ -138,7 +138,8 @@ class IncidentRunner:
         if self.server.cluster.world.partitions or self.server.cluster.world.unstable_links:
             yield "agents are partitioned"
         for name, agent in agents.items():
-            yield from (f"{name}: {problem}" for problem in faults.server_problems(agent))
+            problems = (*faults.server_problems(agent), *faults.client_problems(agent))
+            yield from (f"{name}: {problem}" for problem in problems)
         if changed:
             yield f"changed setup: {', '.join(changed)}"
         if self._api.acl.revoked:

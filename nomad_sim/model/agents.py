@@ -61,6 +61,12 @@ class Agent:
         """Return whether the process runs, neither paused nor dead."""
         return self.state is State.RUNNING
 
+    @property
+    def accepts_connections(self) -> bool:
+        """Return whether a connection to the HTTP API succeeds, as it also does while the process is paused."""
+        is_blocked = self.client is not None and self.client.is_http_blocked
+        return self.state is not State.DEAD and not is_blocked
+
 
 def create(setup: Setup, now: float, timing: Timing, draw: Draw) -> Agent:
     """Return an agent that starts for the first time."""

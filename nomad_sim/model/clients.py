@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from nomad_sim.model.drivers import Health
 from nomad_sim.model.rng import Draw
 from nomad_sim.model.timing import Timing
 
@@ -23,11 +24,17 @@ class Client:
     registered: bool = False
     """Survives a restart, because Nomad's client stores it on disk."""
     allocations: int = 0
+    docker: Health = Health.HEALTHY
+    """The servers learn of a change with the next heartbeat."""
+    is_http_blocked: bool = False
+    """Whether a firewall refuses connections to the HTTP API. The client's own connections pass."""
 
 
 def restart(client: Client, servers: tuple[str, ...], now: float) -> Client:
     """Return the client after a restart; its next heartbeat is due at once."""
-    return replace(client, servers=servers, last_heartbeat=now, next_heartbeat=now, ttl=0.0)
+    return replace(
+        client, servers=servers, last_heartbeat=now, next_heartbeat=now, ttl=0.0, docker=client.docker.after_restart
+    )
 
 
 def accept_heartbeat(client: Client, servers: tuple[str, ...], now: float, timing: Timing, draw: Draw) -> Client:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import Any
 
-from nomad_sim.model import agents, gossip, gossip_loop, heartbeats, job_loop, operations, raft_loop
+from nomad_sim.model import agents, gossip, gossip_loop, heartbeats, job_loop, node_loop, operations, raft_loop
 from nomad_sim.model.agent_log import AgentLog
 from nomad_sim.model.agents import Agent, State
+from nomad_sim.model.drivers import Health
 from nomad_sim.model.job_operations import JobOperator
 from nomad_sim.model.jobs.store import RegionJobs
 from nomad_sim.model.state_machine import HUNG, OVERLOADED
@@ -29,6 +31,7 @@ class Cluster:
         gossip_loop.start(self.world)
         heartbeats.start(self.world)
         job_loop.start(self.world)
+        node_loop.start(self.world)
 
     def advance(self, now: float) -> None:
         """Advance the clock to ``now`` and run every event that is due by then."""
@@ -108,6 +111,33 @@ class Cluster:
         """Let the scheduler place allocations on a client or not. Raises LookupError as ``drain`` does."""
         operations.set_eligibility(self.world, self.world.agents[name], eligible)
 
+    def disconnect(self, name: str) -> None:
+        """Partition a client whose allocations may outlast that. Raises LookupError if it cannot have such ones."""
+        operations.allow_disconnect(self.world, self.world.agents[name])
+        self.partition(name, self.world.agents)
+
+    def collect_nodes(self, name: str) -> None:
+        """Remove the nodes that are down in the region of an agent. Raises LookupError without a leader."""
+        operations.collect_nodes(self.world, self.world.agents[name].setup.region)
+
+    def stop_docker(self, name: str) -> None:
+        """Stop the Docker daemon on the machine of a client."""
+        client = self.world.agents[name].client
+        if client and client.docker is Health.HEALTHY:
+            self._update_client(name, docker=Health.UNHEALTHY)
+
+    def start_docker(self, name: str) -> None:
+        """Start the Docker daemon on the machine of a client."""
+        self._update_client(name, docker=Health.HEALTHY)
+
+    def block_http(self, name: str) -> None:
+        """Let a firewall refuse all connections to the HTTP API of a client."""
+        self._update_client(name, is_http_blocked=True)
+
+    def unblock_http(self, name: str) -> None:
+        """Let connections reach the HTTP API of a client again."""
+        self._update_client(name, is_http_blocked=False)
+
     def jobs_of(self, name: str) -> JobOperator:
         """Return what changes the jobs in the region of an agent."""
         return JobOperator(self.world, self.world.agents[name].setup.region)
@@ -137,9 +167,12 @@ class Cluster:
 
     def set_servers(self, name: str, servers: tuple[str, ...]) -> None:
         """Replace the servers that a client knows, by RPC address; ignore agents without a client part."""
+        self._update_client(name, servers=servers)
+
+    def _update_client(self, name: str, **changes: Any) -> None:
         agent = self.world.agents[name]
         if agent.client:
-            self.world.put(replace(agent, client=replace(agent.client, servers=servers)))
+            self.world.put(replace(agent, client=replace(agent.client, **changes)))
 
     def _reconnect(self, name: str) -> None:
         self.world.partitions = frozenset(pair for pair in self.world.partitions if name not in pair)

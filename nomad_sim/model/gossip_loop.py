@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from nomad_sim.model import gossip, nodes, raft, raft_loop
+from nomad_sim.model import gossip, node_loop, raft, raft_loop
 from nomad_sim.model.agents import Server
 from nomad_sim.model.autopilot import Autopilot, Change, ServerStats, check, observe, reconcile, run
 from nomad_sim.model.messages import LogMessage
@@ -110,7 +110,7 @@ def _reconcile(world: World, name: str) -> None:
     server = world.server(name)
     if raft.can_change_peers(server.raft):
         _apply_change(world, name, reconcile(server.raft, server.gossip))
-    _expire_nodes(world, name)
+    node_loop.expire(world, name)
 
 
 def _run_autopilot(world: World) -> None:
@@ -130,14 +130,3 @@ def _apply_change(world: World, name: str, change: Change | None) -> None:
     member = change.left_member
     if member:
         world.update_gossip(name, lambda known: gossip.force_leave(known, member, world.now))
-
-
-def _expire_nodes(world: World, name: str) -> None:
-    region = world.agents[name].setup.region
-    expired = nodes.expired(world.nodes[region], world.now, world.server(name).autopilot.leader_since, world.timing)
-    if expired:
-        world.log(
-            name, "nomad.heartbeat", [LogMessage("warn", "node TTL expired", (("node_id", node),)) for node in expired]
-        )
-        index = raft_loop.propose(world, name, len(expired))
-        world.put_nodes(region, nodes.mark_down(world.nodes[region], expired, index))

@@ -52,14 +52,14 @@ def _try_servers(world: World, agent: Agent, client: Client) -> Client | None:
     for address in client.servers:
         server = world.by_rpc_address(address)
         leader = leader_through(world, agent.name, server.name) if server else None
-        if server and leader and _can_answer(world, leader, agent):
+        if server and leader and _can_answer(world, leader, agent, client):
             return _register(world, agent, client, server.name, leader)
     return None
 
 
-def _can_answer(world: World, leader: str, agent: Agent) -> bool:
+def _can_answer(world: World, leader: str, agent: Agent, client: Client) -> bool:
     """Return whether the leader answers a client's heartbeat: that of a client that is not ready requires a write."""
-    is_ready = nodes.is_ready(world.nodes[agent.setup.region], agent.setup)
+    is_ready = nodes.is_ready(world.nodes[agent.setup.region], agent.setup, client.docker)
     return is_ready or not world.server(leader).raft.state_machine.is_hung
 
 
@@ -68,8 +68,9 @@ def _register(world: World, agent: Agent, client: Client, server: str, leader: s
     region = agent.setup.region
     alive = [member.setup.rpc_address for member in world.server(server).gossip.alive(region)]
     after = clients.accept_heartbeat(client, tuple(alive), world.now, world.timing, world.draw)
-    index = 0 if nodes.is_ready(world.nodes[region], agent.setup) else raft_loop.propose(world, leader)
-    world.put_nodes(region, nodes.record_heartbeat(world.nodes[region], agent.setup, index, world.now, after.ttl))
+    known = world.nodes[region]
+    index = 0 if nodes.is_ready(known, agent.setup, client.docker) else raft_loop.propose(world, leader)
+    world.put_nodes(region, nodes.record_heartbeat(known, agent.setup, index, world.now, after.ttl, client.docker))
     return replace(after, allocations=world.nodes[region][agent.setup.id].allocations)
 
 

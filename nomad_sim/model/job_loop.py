@@ -65,7 +65,7 @@ def _run_rounds(world: World) -> None:
 
 def _run_round(world: World, region: str) -> None:
     """Schedule the jobs that are not at rest, or all jobs if a node has changed."""
-    nodes_index = max((node.modify_index for node in world.nodes[region].values()), default=0)
+    nodes_index = world.nodes_index(region)
     known = world.jobs[region]
     if nodes_index and not known.nodes_index:
         install(world, region, (*catalogue.STANDARD, catalogue.DISPATCHED))

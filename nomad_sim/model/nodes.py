@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
+from nomad_sim.model.drivers import Health
 from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Setup
 
-READY, DOWN = "ready", "down"
+READY, DISCONNECTED, DOWN = "ready", "disconnected", "down"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +38,13 @@ class Node:
     """The newest update of an allocation on the node. Such an update does not change ``modify_index``."""
     eligible: bool = True
     last_drain: Drain | None = None
+    docker: Health = Health.HEALTHY
+    fingerprinted: float = 0.0
+    """When the client last reported a change of its drivers."""
+    can_disconnect: bool = False
+    """Whether the node has allocations that may outlast its heartbeats. The next heartbeat ends that."""
+    last_missed: float = 0.0
+    """When the leader last noted a missed heartbeat; 0 while the node is ready."""
 
     @property
     def is_schedulable(self) -> bool:
@@ -53,46 +61,70 @@ Nodes = Mapping[str, Node]
 """Nodes by node ID."""
 
 
-def record_heartbeat(nodes: Nodes, setup: Setup, index: int, now: float, ttl: float) -> Nodes:
+def record_heartbeat(
+    nodes: Nodes, setup: Setup, index: int, now: float, ttl: float, docker: Health = Health.HEALTHY
+) -> Nodes:
     """Return the nodes after a client's heartbeat; ``index`` is the log entry of the registration, or 0 without one."""
     known = nodes.get(setup.id)
     if known is None:
-        return {**nodes, setup.id: Node(setup, READY, index, index, now, ttl)}
-    modify_index = index or known.modify_index
-    return {
-        **nodes,
-        setup.id: replace(known, setup=setup, status=READY, modify_index=modify_index, last_heartbeat=now, ttl=ttl),
-    }
+        return {**nodes, setup.id: Node(setup, READY, index, index, now, ttl, docker=docker, fingerprinted=now)}
+    node = replace(
+        known,
+        setup=setup,
+        status=READY,
+        modify_index=index or known.modify_index,
+        last_heartbeat=now,
+        ttl=ttl,
+        docker=docker,
+        fingerprinted=known.fingerprinted if docker is known.docker else now,
+        can_disconnect=False,
+        last_missed=0.0,
+    )
+    return {**nodes, setup.id: node}
 
 
-def is_ready(nodes: Nodes, setup: Setup) -> bool:
-    """Return whether the client is registered with this setup and ready, so a heartbeat needs no log entry."""
+def is_ready(nodes: Nodes, setup: Setup, docker: Health = Health.HEALTHY) -> bool:
+    """Return whether the client is ready and registered as it is now, so a heartbeat needs no log entry."""
     known = nodes.get(setup.id)
-    return known is not None and known.status == READY and known.setup == setup
+    return known is not None and known.status == READY and known.setup == setup and known.docker is docker
 
 
 def expired(nodes: Nodes, now: float, leader_since: float, timing: Timing) -> tuple[str, ...]:
-    """Return the IDs of the ready nodes whose heartbeat TTL and grace period are over.
+    """Return the IDs of the nodes that are not down, and whose heartbeat TTL and grace period are over.
 
-    A node without a heartbeat since ``leader_since`` has the failover TTL, counted from then.
+    A node without a heartbeat since ``leader_since`` has the failover TTL, counted from then. The TTL of a
+    disconnected node begins again with each missed heartbeat.
     """
 
     def ttl_end(node: Node) -> float:
-        return (
-            node.last_heartbeat + node.ttl
-            if node.last_heartbeat >= leader_since
-            else leader_since + timing.failover_heartbeat_ttl
-        )
+        began = max(node.last_heartbeat, node.last_missed)
+        if began >= leader_since:
+            return began + node.ttl
+        return leader_since + timing.failover_heartbeat_ttl
 
     return tuple(
-        name for name, node in nodes.items() if node.status == READY and now > ttl_end(node) + timing.heartbeat_grace
+        name for name, node in nodes.items() if node.status != DOWN and now > ttl_end(node) + timing.heartbeat_grace
     )
 
 
-def mark_down(nodes: Nodes, names: tuple[str, ...], index: int) -> Nodes:
-    """Return the nodes with the status of ``names`` set to down by the log entry ``index``."""
-    down = {name: replace(nodes[name], status=DOWN, modify_index=index) for name in names}
-    return {**nodes, **down}
+def mark_silent(nodes: Nodes, names: tuple[str, ...], index: int, now: float, timing: Timing) -> Nodes:
+    """Return the nodes with the status of ``names`` set to disconnected or down by the log entry ``index``."""
+
+    def marked(node: Node) -> Node:
+        is_expected_back = node.can_disconnect and now < node.last_heartbeat + timing.lost_after
+        return replace(node, status=DISCONNECTED if is_expected_back else DOWN, modify_index=index, last_missed=now)
+
+    return {**nodes, **{name: marked(nodes[name]) for name in names}}
+
+
+def allow_disconnect(nodes: Nodes, name: str) -> Nodes:
+    """Return the nodes with allocations on ``name`` that may outlast its heartbeats."""
+    return {**nodes, name: replace(nodes[name], can_disconnect=True)}
+
+
+def down_by(nodes: Nodes, time: float) -> frozenset[str]:
+    """Return the IDs of the nodes that are down, and already were at ``time``."""
+    return frozenset(name for name, node in nodes.items() if node.status == DOWN and node.last_missed <= time)
 
 
 def set_allocations(nodes: Nodes, name: str, count: int, index: int) -> Nodes:
@@ -101,9 +133,14 @@ def set_allocations(nodes: Nodes, name: str, count: int, index: int) -> Nodes:
 
 
 def set_eligibility(nodes: Nodes, name: str, eligible: bool, index: int) -> Nodes:
-    """Return the nodes with the eligibility of ``name`` set by the log entry ``index``; a drain is canceled."""
+    """Return the nodes with the eligibility of ``name`` set by the log entry ``index``.
+
+    Making a node eligible cancels its drain. ``last_drain`` is kept for ever, whatever the eligibility is.
+    """
     node = nodes[name]
-    drain = replace(node.last_drain, status="canceled") if node.last_drain and node.is_draining else node.last_drain
+    drain = node.last_drain
+    if drain and node.is_draining and eligible:
+        drain = replace(drain, status="canceled")
     return {**nodes, name: replace(node, eligible=eligible, last_drain=drain, modify_index=index)}
 
 

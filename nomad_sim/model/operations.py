@@ -1,14 +1,14 @@
-"""What an operator does through the leader: change the eligibility of nodes, and drain them."""
+"""What an operator does through the leader: change the eligibility of nodes, drain them and remove them."""
 
 from __future__ import annotations
 
-from nomad_sim.model import heartbeats, nodes, raft_loop
+from nomad_sim.model import heartbeats, node_loop, nodes, raft_loop
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.world import World
 
 
 def set_eligibility(world: World, client: Agent, eligible: bool) -> None:
-    """Let the scheduler use a client or not; ends a drain. Raises LookupError without a leader or a registration."""
+    """Let the scheduler use a client or not. Raises LookupError without a leader or a registration."""
     region, id_ = _find_node(world, client)
     index = raft_loop.propose(world, find_leader(world, region))
     world.put_nodes(region, nodes.set_eligibility(world.nodes[region], id_, eligible, index))
@@ -22,10 +22,23 @@ def drain(world: World, client: Agent) -> None:
     world.schedule(world.now + world.timing.drain_duration, lambda: _finish(world, region, id_))
 
 
+def allow_disconnect(world: World, client: Agent) -> None:
+    """Let allocations on a client outlast its heartbeats. Raises LookupError if it is not registered or too old."""
+    if not client.setup.version.disconnects:
+        raise LookupError(f"disconnected clients require Nomad 1.3 ({client.name} has {client.setup.version.build})")
+    region, id_ = _find_node(world, client)
+    world.put_nodes(region, nodes.allow_disconnect(world.nodes[region], id_))
+
+
+def collect_nodes(world: World, region: str) -> None:
+    """Remove the nodes that are down, however briefly. Raises LookupError without a leader."""
+    node_loop.collect_garbage(world, find_leader(world, region), threshold=0.0)
+
+
 def _finish(world: World, region: str, id_: str) -> None:
     """Complete a drain, unless it was ended; while there is no leader, try again later."""
-    node = world.nodes[region][id_]
-    if not node.is_draining:
+    node = world.nodes[region].get(id_)
+    if node is None or not node.is_draining:
         return
     try:
         index = raft_loop.propose(world, find_leader(world, region), 2)

@@ -45,6 +45,8 @@ class Timing:
     """Time after the TTL until the leader marks a node as down."""
     failover_heartbeat_ttl: float = 300.0
     """TTL that a new leader assumes for a node that has not sent it a heartbeat yet."""
+    lost_after: float = 3600.0
+    """Time that the allocations on a disconnected client may outlast its heartbeats, as their job sets it."""
     retry_join_interval: float = 30.0
     """Interval at which a server that could not join any member retries."""
     write_interval: Range = (2.0, 10.0)
@@ -53,6 +55,8 @@ class Timing:
     """Time until all allocations have left a node that is drained."""
     restart_delay: float = 5.0
     """Time between two starts of a task that crashes, as its job sets it."""
+    time_to_fill_memory: float = 60.0
+    """Time that a task with a memory leak runs until it is killed."""
     scheduler_interval: float = 1.0
     """Interval between two rounds of the model's scheduler. Nomad's own scheduler reacts to events."""
     task_start: float = 1.0
@@ -71,6 +75,8 @@ class Timing:
     """Interval between two garbage collections."""
     gc_threshold: float = 3600.0
     """Time that ended jobs, allocations and deployments are kept, as the servers set it."""
+    node_gc_threshold: float = 24 * 3600.0
+    """Time that a node is kept after it went down."""
     metric_expiry: float = 60.0
     """Time that the telemetry keeps a series after its last update."""
     link_downtime: float = 4.0

@@ -37,6 +37,8 @@ class World:
         self.partitions: Partitions = frozenset()
         self.unstable_links: frozenset[str] = frozenset()
         self.nodes: Mapping[str, Nodes] = {}
+        self.node_removals: Mapping[str, int] = {}
+        """The log entry that last removed nodes, by region."""
         self.jobs: Mapping[str, RegionJobs] = {}
         self.logs: dict[str, AgentLog] = {}
 
@@ -65,6 +67,11 @@ class World:
     def put_nodes(self, region: str, nodes: Nodes) -> None:
         """Replace the nodes of a region."""
         self.nodes = {**self.nodes, region: nodes}
+
+    def nodes_index(self, region: str) -> int:
+        """Return the log entry that last added, changed or removed a node of a region; 0 if there is none."""
+        changes = (node.modify_index for node in self.nodes[region].values())
+        return max((self.node_removals.get(region, 0), *changes))
 
     def put_jobs(self, region: str, jobs: RegionJobs) -> None:
         """Replace the jobs of a region."""

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from nomad_sim.api.acl import JOB_READING, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model import gossip, nodes
-from nomad_sim.model.agents import Agent, State
+from nomad_sim.model.agents import Agent
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.raft_log import Configuration
 from nomad_sim.setup import Setup
@@ -147,7 +147,7 @@ class Datacenter:
         agent = next((agent for agent in self.agents() if address_of(agent.setup) == address), None)
         if agent is None or agent.name in self.cut_off:
             return NoListener.DROPPED
-        return NoListener.REFUSED if agent.state is State.DEAD else [Listener(self.api, agent)]
+        return [Listener(self.api, agent)] if agent.accepts_connections else NoListener.REFUSED
 
 
 def _api(cluster: Cluster) -> NomadApi:

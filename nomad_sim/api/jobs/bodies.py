@@ -19,6 +19,9 @@ SECRET = "hunter2-must-never-leak"  # noqa: S105  # a marker for tests, which pr
 PRIORITY = 50
 TASK = "task"
 
+NODE_POOL = "all"
+"""The built-in pool of all nodes, because the scheduler of the model ignores pools."""
+
 _NEVER = "0001-01-01T00:00:00Z"
 
 _SUMMARY_FIELDS = {
@@ -94,7 +97,7 @@ def _common_job_fields(job: Job, version: Version) -> Json:
         "ModifyIndex": job.modify_index,
         "JobModifyIndex": job.spec_index,
     }
-    return {**fields, "NodePool": "default"} if version.node_pools else fields
+    return {**fields, "NodePool": NODE_POOL} if version.node_pools else fields
 
 
 def _meta(spec: Spec) -> Json | None:
@@ -158,7 +161,7 @@ def scale_status(job: Job) -> Json:
     }
 
 
-def allocation_stub(job: Job, allocation: Allocation, nodes: Nodes, *, has_task_states: bool) -> Json:
+def allocation_stub(job: Job, allocation: Allocation, *, has_task_states: bool) -> Json:
     """Return an allocation as the lists have it."""
     spec = job.spec
     number = "0" if spec.type == SYSTEM else allocation.slot
@@ -173,7 +176,7 @@ def allocation_stub(job: Job, allocation: Allocation, nodes: Nodes, *, has_task_
         "JobVersion": allocation.version,
         "TaskGroup": allocation.group,
         "NodeID": allocation.node_id,
-        "NodeName": nodes[allocation.node_id].setup.name,
+        "NodeName": allocation.node_name,
         "EvalID": job.uuid(f"evaluation {allocation.create_index}"),
         "FollowupEvalID": "",
         "NextAllocation": allocation.next_id,
@@ -274,7 +277,7 @@ def _placement_metrics(queued: int, available: int) -> Json:
         "AllocationTime": 15000,
         "CoalescedFailures": queued - 1,
         "DimensionExhausted": {"cpu": available} if available else None,
-        "NodePool": "default",
+        "NodePool": NODE_POOL,
         "NodesAvailable": {"dc1": available} if available else {},
         "NodesInPool": available,
         "NodesEvaluated": available,

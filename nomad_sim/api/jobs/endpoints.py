@@ -116,7 +116,7 @@ def _list_jobs(query: Query) -> ApiResponse:
 def _list_allocations(query: Query) -> ApiResponse:
     has_task_states = parse_bool(query.request.first("task_states")) is not False
     found = (
-        bodies.allocation_stub(job, allocation, query.nodes, has_task_states=has_task_states)
+        bodies.allocation_stub(job, allocation, has_task_states=has_task_states)
         for job in query.jobs()
         for allocation in job.allocations
     )
@@ -187,7 +187,7 @@ def _scale(job: Job | None, query: Query) -> ApiResponse:
 
 def _allocations(job: Job | None, query: Query) -> ApiResponse:
     """Return the allocations of a job. For an unknown job, the list is empty."""
-    stub = partial(bodies.allocation_stub, nodes=query.nodes, has_task_states=True)
+    stub = partial(bodies.allocation_stub, has_task_states=True)
     found = [stub(job, allocation) for allocation in job.allocations] if job else []
     return query.response(found, query.store.indexes.allocations)
 

@@ -39,5 +39,8 @@ CRASHES = Spec(
 )
 """A job whose tasks exit at once. Nomad replaces the allocation of one group, and restarts the other's for ever."""
 
-SUBMITTED = (TOO_BIG, CRASHES)
+LEAKS = Spec(Key("default", "leaks"), groups=(Group(behavior=Behavior.LEAKS),))
+"""A job whose task is killed for lack of memory again and again."""
+
+SUBMITTED = (TOO_BIG, CRASHES, LEAKS)
 """The jobs that faults submit."""

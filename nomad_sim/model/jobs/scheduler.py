@@ -113,7 +113,19 @@ def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool 
         return replace(job, queued=(*job.queued, name))
     id_ = job.uuid(f"allocation {len(job.allocations) + sum(job.collected.values())}")
     behavior = group.behavior_in(slot)
-    new = Allocation(id_, name, slot, node_id, job.version, job.spec.release, behavior, now, now, is_canary=is_canary)
+    new = Allocation(
+        id_,
+        name,
+        slot,
+        node_id,
+        job.version,
+        job.spec.release,
+        behavior,
+        now,
+        now,
+        is_canary=is_canary,
+        node_name=nodes[node_id].setup.name,
+    )
 
     def linked(previous: Allocation) -> Allocation:
         if previous.place != place or previous.next_id or is_canary:

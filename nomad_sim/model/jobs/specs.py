@@ -32,6 +32,8 @@ class Behavior(Enum):
     """It exits at each start and is restarted for ever, so its allocation stays pending."""
     FAILS_CHECK = auto()
     """It runs, but never becomes healthy."""
+    LEAKS = auto()
+    """It runs and becomes healthy. Whenever it has filled its memory, it is killed and restarted at once."""
     HANGS = auto()
     """It runs and never ends."""
 

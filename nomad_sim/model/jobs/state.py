@@ -39,6 +39,7 @@ class Allocation:
     is_healthy: bool | None = None
     """The verdict about the start; None until there is one. It never changes afterwards."""
     is_canary: bool = False
+    node_name: str = ""
     next_id: str = ""
     """The ID of the allocation that has replaced this one."""
     create_index: int = 0

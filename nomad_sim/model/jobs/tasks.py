@@ -1,6 +1,6 @@
 """What the clients report about an allocation as time passes; pure functions.
 
-A client counts as working until the servers mark its node as down.
+A client counts as working until the servers mark its node as down or disconnected.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from nomad_sim.model.jobs.specs import BATCH, Behavior
 from nomad_sim.model.jobs.state import COMPLETE, FAILED, LOST, PENDING, RUNNING, Allocation
-from nomad_sim.model.nodes import DOWN, Node
+from nomad_sim.model.nodes import READY, Node
 from nomad_sim.model.timing import Timing
 
 STARTS = 3
@@ -18,7 +18,7 @@ STARTS = 3
 
 def advance(allocation: Allocation, job_type: str, node: Node, now: float, timing: Timing) -> Allocation:
     """Return a live allocation after its next change, if that is due."""
-    if node.status == DOWN:
+    if node.status != READY:
         return stop(allocation, now, LOST)
     # A drain lets batch jobs finish until its deadline.
     if node.is_draining and job_type != BATCH:
@@ -35,10 +35,25 @@ def stop(allocation: Allocation, now: float, status: str = COMPLETE) -> Allocati
 
 def restarts(allocation: Allocation, now: float, timing: Timing) -> int:
     """Return how often the task of an allocation was restarted."""
-    end = now if allocation.is_live else allocation.changed
-    crashes = int((end - allocation.created) / timing.restart_delay)
-    by_behavior = {Behavior.RESTARTS: crashes, Behavior.CRASHES: min(crashes, STARTS - 1)}
+    crashes = int(_lifetime(allocation, now) / timing.restart_delay)
+    by_behavior = {
+        Behavior.RESTARTS: crashes,
+        Behavior.CRASHES: min(crashes, STARTS - 1),
+        Behavior.LEAKS: memory_kills(allocation, now, timing),
+    }
     return by_behavior.get(allocation.behavior, 0)
+
+
+def memory_kills(allocation: Allocation, now: float, timing: Timing) -> int:
+    """Return how often the task of an allocation was killed for lack of memory."""
+    if allocation.behavior is not Behavior.LEAKS:
+        return 0
+    return int(_lifetime(allocation, now) / timing.time_to_fill_memory)
+
+
+def _lifetime(allocation: Allocation, now: float) -> float:
+    end = now if allocation.is_live else allocation.changed
+    return end - allocation.created
 
 
 def _advance_pending(allocation: Allocation, now: float, timing: Timing) -> Allocation:

@@ -11,6 +11,7 @@ import pytest
 
 from nomad_sim import certificates
 from nomad_sim.faults import FAULTS, ConflictError, available_faults, inject, inject_cluster_fault
+from nomad_sim.layout import PORT_STEP
 from nomad_sim.model.agents import State
 from tests.support.sim_harness import SimHarness, run_with_harness
 
@@ -50,7 +51,9 @@ def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
     order = [
         "run-big-job",
         "run-crashing-job",
+        "run-leaking-job",
         "purge-jobs",
+        "collect-nodes",
         "partition",
         "destabilize",
         "heal",
@@ -65,6 +68,7 @@ def test_every_fault_can_be_applied_to_a_tls_server(tmp_path: Path) -> None:
         "expire-certificate",
         "renew-certificate",
         "downgrade",
+        "filter-telemetry",
         "disable-gossip-encryption",
         "restart",
         "disable-acl",
@@ -96,6 +100,53 @@ def test_client_is_drained_and_made_eligible_again() -> None:
         assert eligible == [False, True, False]
         with pytest.raises(ConflictError, match=r"^drain requires a client \(s1.global is a server\)$"):
             await inject(harness.server, S1, "drain")
+
+    run_with_harness(scenario)
+
+
+def test_client_behind_a_firewall_refuses_connections_and_stays_ready() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        address = (harness.setup(C1).host, harness.setup(C1).http)
+        await inject(harness.server, C1, "block-http")
+        await harness.later(60.0)
+
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(address)
+        assert [node.status for node in harness.cluster.world.nodes["global"].values()] == ["ready"]
+        await inject(harness.server, C1, "unblock-http")
+        socket.create_connection(address).close()
+
+    run_with_harness(scenario)
+
+
+def test_replacement_has_a_new_name_and_id_but_the_same_pool_and_class() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await inject(harness.server, C1, "add-spot-client")
+        await harness.later(20.0)
+        await inject(harness.server, "c2", "replace")
+        await harness.later(60.0)
+        nodes = sorted(harness.cluster.world.nodes["global"].values(), key=lambda node: node.setup.name)
+
+        assert [(node.setup.name, node.status, node.setup.node_pool, node.setup.node_class) for node in nodes] == [
+            ("c1", "ready", "default", ""),
+            ("c2", "down", "spot", "preemptible"),
+            ("c3", "ready", "spot", "preemptible"),
+        ]
+        assert harness.monitored[-1][-2:] == ["c1", "c3"]
+
+    run_with_harness(scenario)
+
+
+def test_client_is_not_replaced_if_the_next_port_is_in_use() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        setup = harness.setup(C1)
+        with (
+            socket.create_server((setup.host, setup.http + PORT_STEP)),
+            pytest.raises(ConflictError, match="Address already in use"),
+        ):
+            await inject(harness.server, C1, "replace")
+
+        assert harness.runner.agents[C1].is_running
 
     run_with_harness(scenario)
 

@@ -173,7 +173,9 @@ def test_update_of_an_allocation_moves_only_the_index_of_the_list(series: str, d
 def test_node_has_keys_of_version(series: str) -> None:
     (node,) = body_of(respond(NomadApi(with_clients(version=VERSIONS[series])), "s1.global", NODES))
     pool = {"NodePool": "default"} if series in ("2.0", "1.10", "1.6") else {}
+    last_drain = {} if series == "0.12" else {"LastDrain": None}
 
+    assert node.pop("Drivers").keys() == {"docker", "qemu", "raw_exec"}
     assert 0 < node.pop("CreateIndex") <= node.pop("ModifyIndex")
     assert node == {
         "Address": "127.0.1.101",
@@ -186,9 +188,8 @@ def test_node_has_keys_of_version(series: str) -> None:
         "SchedulingEligibility": "eligible",
         "Status": "ready",
         "StatusDescription": "",
-        "Drivers": {"raw_exec": {"Attributes": {"driver.raw_exec": "true"}, "Detected": True, "Healthy": True}},
-        "HostVolumes": None,
-        "LastDrain": None,
+        "HostVolumes": {},
+        **last_drain,
         **pool,
     }
 
@@ -235,8 +236,8 @@ def test_dead_client_is_down_after_its_heartbeat_ttl() -> None:
     pass_time(cluster, 60)
     (node,) = body_of(respond(NomadApi(cluster), "s1.global", NODES))
 
-    assert (node["Status"], node["StatusDescription"]) == ("down", "node TTL expired")
-    assert node["Drivers"]["raw_exec"]["Healthy"] is False
+    assert (node["Status"], node["StatusDescription"]) == ("down", "")
+    assert node["Drivers"]["raw_exec"]["Healthy"] is True
 
 
 @pytest.mark.parametrize("target", ["s1.global", "c1", "c2"])

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from nomad_sim.api.routes import NomadApi
-from nomad_sim.model.jobs.catalogue import CRASHES, TOO_BIG
+from nomad_sim.model.jobs.catalogue import CRASHES, LEAKS, TOO_BIG
 from tests.support.clusters import client_setups, elected_cluster, followers, leader, pass_time, server_setups
 from tests.support.sim_requests import respond
 from tests.support.telemetry import NOT_RECORDED, parse, recorded_labels
@@ -71,3 +71,22 @@ def test_job_needs_a_leader(cluster):
 
     with pytest.raises(LookupError, match="No cluster leader"):
         cluster.jobs_of("c1").run(TOO_BIG)
+
+
+def test_task_with_a_leak_is_killed_once_a_minute(cluster):
+    cluster.jobs_of("c1").run(LEAKS)
+    pass_time(cluster, 59)
+    assert values(cluster, "c1", "allocs_oom_killed") == []
+
+    pass_time(cluster, 65)
+    assert values(cluster, "c1", "allocs_oom_killed", job="leaks") == [2]
+    assert values(cluster, "c1", "allocs_restart", job="leaks") == [2]
+    assert values(cluster, leader(cluster), "summary_running", job="leaks") == [1]
+
+
+def test_filter_removes_only_the_metrics_with_its_prefixes(cluster):
+    before = {each.name for each in samples(cluster, "c1")}
+    cluster.reload("c1", replace(cluster.world.agents["c1"].setup, blocked_metrics=("nomad.client.host.memory",)))
+    after = {each.name for each in samples(cluster, "c1")}
+
+    assert before - after == {"nomad_client_host_memory_available", "nomad_client_host_memory_total"}

@@ -12,7 +12,7 @@ from nomad_sim.model.nodes import (
     expired,
     finish_drain,
     is_ready,
-    mark_down,
+    mark_silent,
     record_heartbeat,
     set_allocations,
     set_eligibility,
@@ -28,7 +28,10 @@ KNOWN = {"id-c1": Node(C1, READY, create_index=7, modify_index=7, last_heartbeat
 
 
 def test_new_client_is_registered_at_the_index() -> None:
-    assert record_heartbeat(KNOWN, C2, 9, 103.0, 15.0) == {**KNOWN, "id-c2": Node(C2, READY, 9, 9, 103.0, 15.0)}
+    assert record_heartbeat(KNOWN, C2, 9, 103.0, 15.0) == {
+        **KNOWN,
+        "id-c2": Node(C2, READY, 9, 9, 103.0, 15.0, fingerprinted=103.0),
+    }
 
 
 def test_heartbeat_updates_time_and_ttl_but_no_index() -> None:
@@ -38,7 +41,7 @@ def test_heartbeat_updates_time_and_ttl_but_no_index() -> None:
 
 
 def test_heartbeat_makes_down_node_ready_at_the_index() -> None:
-    down = mark_down(KNOWN, ("id-c1",), 8)
+    down = mark_silent(KNOWN, ("id-c1",), 8, 123.0, TIMING)
 
     assert down["id-c1"].status == DOWN
     assert record_heartbeat(down, C1, 9, 103.0, 15.0) == {"id-c1": Node(C1, READY, 7, 9, 103.0, 15.0)}
@@ -54,7 +57,7 @@ def test_only_ready_client_with_same_setup_needs_no_entry() -> None:
     assert is_ready(KNOWN, C1)
     assert not is_ready(KNOWN, C2)
     assert not is_ready(KNOWN, replace(C1, datacenter="dc2"))
-    assert not is_ready(mark_down(KNOWN, ("id-c1",), 8), C1)
+    assert not is_ready(mark_silent(KNOWN, ("id-c1",), 8, 123.0, TIMING), C1)
 
 
 def test_node_expires_after_ttl_and_grace() -> None:
@@ -68,13 +71,16 @@ def test_node_has_failover_ttl_under_a_new_leader() -> None:
 
 
 def test_down_node_does_not_expire_again() -> None:
-    assert expired(mark_down(KNOWN, ("id-c1",), 8), 200.0, LEADER_SINCE, TIMING) == ()
+    assert expired(mark_silent(KNOWN, ("id-c1",), 8, 123.0, TIMING), 200.0, LEADER_SINCE, TIMING) == ()
 
 
 def test_only_the_named_node_is_marked_down_at_the_index() -> None:
     both = record_heartbeat(KNOWN, C2, 9, 103.0, 15.0)
 
-    assert mark_down(both, ("id-c1",), 10) == {**both, "id-c1": replace(both["id-c1"], status=DOWN, modify_index=10)}
+    assert mark_silent(both, ("id-c1",), 10, 123.0, TIMING) == {
+        **both,
+        "id-c1": replace(both["id-c1"], status=DOWN, modify_index=10, last_missed=123.0),
+    }
 
 
 def test_allocations_do_not_change_the_modify_index_of_the_node() -> None:
@@ -96,3 +102,7 @@ def test_eligibility_cancels_a_drain() -> None:
     node = set_eligibility(start_drain(KNOWN, "id-c1", 8, 110.0), "id-c1", True, 9)["id-c1"]
 
     assert (node.is_draining, node.eligible, node.last_drain) == (False, True, Drain(110.0, 110.0, "canceled"))
+
+
+def test_ineligibility_does_not_end_a_drain() -> None:
+    assert set_eligibility(start_drain(KNOWN, "id-c1", 8, 110.0), "id-c1", False, 9)["id-c1"].is_draining
