@@ -23,6 +23,7 @@ from nomad_exporter.regions.nodes.model import Nodes, with_names
 from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.subject import Subject
 from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
+from nomad_exporter.verdicts.nodes.judge import judge_nodes
 
 FindNodes = Callable[[RegionKey], Listing[Nodes] | None]
 """Returns the newest listing of the nodes of a region."""
@@ -41,6 +42,7 @@ def subjects(
             max_age=config.poll.max_age,
             metrics=NODE_METRICS,
             annotate=partial(with_names, node_names(discoveries)),
+            judge=judge_nodes,
         ),
         Subject(
             source=JOBS,

@@ -16,7 +16,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, node_details
 from nomad_exporter.nomad.versions import major_and_minor
-from nomad_exporter.regions.nodes.model import DOWN, Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import DOWN, Node
 from nomad_exporter.regions.nodes.source import NODES_INDEX, matching_nodes
 
 FILTER_VERSION = (1, 3)

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.agent import Address, Registration, advertised_address
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Member, Role, ServerKey
 from nomad_exporter.nomad.sources.node import NodeDetails
-from nomad_exporter.regions.nodes.model import Node
+from nomad_exporter.regions.nodes.node import Node
 
 
 class Server(NamedTuple):

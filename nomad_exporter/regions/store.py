@@ -109,7 +109,7 @@ class RegionStore(Generic[R]):
         entries = tuple(self._entries.values())  # A copy, because another thread may add an entry.
         return [entry for entry in entries if entry.listing.is_fresh(now)]
 
-    def fresh_answers(self, source: Source[A], now: Instant) -> dict[RegionKey, A]:
-        """Return the answer about one subject for each region whose listing is recent enough to be shown."""
+    def fresh_judgements(self, source: Source[Any], now: Instant) -> dict[RegionKey, Any]:
+        """Return the judgement of one subject for each region whose listing is recent enough to be shown."""
         listings = [entry.listing for entry in self.fresh_entries(now)]
-        return {listing.region: listing.answer for listing in listings if listing.subject.source is source}
+        return {listing.region: listing.judgement for listing in listings if listing.subject.source is source}

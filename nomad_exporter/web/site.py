@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import KW_ONLY, dataclass, field
 
@@ -14,9 +14,12 @@ from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.jobs.source import JOBS
+from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.verdicts.jobs.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
+from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.region_jobs import all_regions, region_jobs
 
@@ -59,6 +62,10 @@ class Site:
             else:
                 known.append(RegionJobs(region, not_read))
         return known
+
+    def nodes(self, now: Instant) -> Mapping[RegionKey, JudgedNodes]:
+        """Return the judged nodes of each region whose list of nodes is recent enough to be shown."""
+        return self.regions.fresh_judgements(NODES, now)
 
     def discoveries_of(self, clusters: Collection[str]) -> list[Discovery]:
         """Return the discoveries of these clusters, or all discoveries if ``clusters`` is empty."""

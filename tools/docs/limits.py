@@ -22,6 +22,7 @@ from nomad_exporter.regions.jobs.endpoints import job_list
 from nomad_exporter.regions.jobs.endpoints.fields import NAME_LIMIT
 from nomad_exporter.regions.jobs.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.regions.nodes import source as nodes
+from nomad_exporter.regions.nodes.decoding import DRIVERS_LIMIT
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
 from nomad_exporter.verdicts.jobs import cron, cron_dialect
@@ -85,6 +86,7 @@ LIMITS = (
     Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "the job has no due time"),
     Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "the job has no due time"),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
+    Limit("task drivers of a node", str(DRIVERS_LIMIT), "the unhealthy drivers are exported first"),
     Limit(
         "lost nodes of a region that discovery polls",
         f"{client_search.MAX_LOST_NODES:,}",

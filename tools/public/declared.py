@@ -24,7 +24,7 @@ from nomad_exporter.metrics.families.transitions import CHANGES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
 from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
-from nomad_exporter.regions.nodes.model import NODE_STATUSES
+from nomad_exporter.regions.nodes.node import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState

@@ -10,21 +10,23 @@ from collections.abc import Callable
 from nomad_exporter.metrics.family import Family, Samples, info, one, states, with_leading_labels
 from nomad_exporter.metrics.formats import name_labels
 from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
-from nomad_exporter.regions.nodes.model import NODE_STATUSES, Node, Nodes
+from nomad_exporter.regions.nodes.node import NODE_STATUSES, Node
 from nomad_exporter.regions.nodes.source import NODES_LIMIT
+from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
 
 NODES_PER_HOUR = 2 * NODES_LIMIT
 """How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""
 
 
-def _count_nodes(nodes: InRegion[Nodes]) -> Samples:
-    samples = [((status, str(eligible).lower()), number) for (status, eligible), number in nodes.value.counts.items()]
+def _count_nodes(nodes: InRegion[JudgedNodes]) -> Samples:
+    counts = nodes.value.answer.counts
+    samples = [((status, str(eligible).lower()), number) for (status, eligible), number in counts.items()]
     return with_leading_labels(nodes.region, samples)
 
 
-_COUNTS: Family[InRegion[Nodes]] = Family(
+_COUNTS: Family[InRegion[JudgedNodes]] = Family(
     "nomad_cluster_nodes",
-    "Nodes that the servers know, by status and eligibility, without those that were replaced.",
+    "Nodes by status and eligibility, without dead nodes whose name a new node has taken.",
     "cluster",
     _count_nodes,
     ("nomad_cluster", "nomad_region", "status", "eligible"),
@@ -32,11 +34,11 @@ _COUNTS: Family[InRegion[Nodes]] = Family(
 
 
 def _of_node(
-    name: str, help: str, field: str, value: Callable[[Node], Samples], labels: tuple[str, ...] = ()
-) -> Family[InRegion[Node]]:
+    name: str, help: str, field: str, value: Callable[[JudgedNode], Samples], labels: tuple[str, ...] = ()
+) -> Family[InRegion[JudgedNode]]:
     """Return a family whose samples have the label of the region before the ``labels``."""
 
-    def samples(node: InRegion[Node]) -> Samples:
+    def samples(node: InRegion[JudgedNode]) -> Samples:
         return with_leading_labels((node.region.name,), value(node.value))
 
     return Family(f"nomad_node_{name}", help, f"nodes: {field}", samples, ("nomad_region", *labels))
@@ -54,47 +56,71 @@ def _info_labels(node: Node) -> tuple[str, ...]:
     return node.id, node.address, node.datacenter, node.pool, node.node_class, node.version
 
 
-_OF_EACH_NODE: tuple[Family[InRegion[Node]], ...] = (
+def _driver_health(judged: JudgedNode) -> Samples:
+    return [((driver.name,), int(driver.is_healthy)) for driver in judged.drivers]
+
+
+def _identity(judged: JudgedNode) -> tuple[str, ...]:
+    """Return all label values of a node that Nomad's users can choose."""
+    node = judged.node
+    return node.name, node.own_name, *_info_labels(node), *(driver.name for driver in node.drivers)
+
+
+_OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     _of_node(
         "status",
         "Status of the node: 1 for the current status, 0 for the others.",
         "Status",
-        lambda node: states(node.status or None, NODE_STATUSES),
+        lambda judged: states(judged.node.status or None, NODE_STATUSES),
         ("status",),
+    ),
+    _of_node(
+        "condition",
+        "Current condition of the node, such as ready, ineligible, lost, drained or replaced.",
+        "Status, SchedulingEligibility, Drain, LastDrain",
+        lambda judged: info(judged.condition, judged.node.pool, judged.node.node_class),
+        ("condition", "node_pool", "node_class"),
     ),
     _of_node(
         "eligible",
         "Whether Nomad may place allocations on the node.",
         "SchedulingEligibility",
-        lambda node: _flag(node.eligible),
+        lambda judged: _flag(judged.node.eligible),
     ),
     _of_node(
         "draining",
         "Whether the node is being drained; 0 again when the drain is complete.",
         "Drain",
-        lambda node: _flag(node.draining),
+        lambda judged: _flag(judged.node.draining),
+    ),
+    _of_node(
+        "driver_healthy",
+        "Whether a detected task driver is healthy; absent while the node is down or disconnected.",
+        "Drivers",
+        _driver_health,
+        ("driver",),
     ),
     _of_node(
         "info",
         "Metadata of the node; address is the host of its HTTP API.",
         "ID, Address, Datacenter, NodePool, NodeClass, Version",
-        lambda node: info(*_info_labels(node)),
+        lambda judged: info(*_info_labels(judged.node)),
         ("node_id", "address", "datacenter", "node_pool", "node_class", "version"),
     ),
     _of_node(
         "name_info",
         "Own name of the node, in member; absent if the label agent is that name.",
         "Name",
-        lambda node: info(node.own_name),
+        lambda judged: info(judged.node.own_name),
         ("member",),
     ),
 )
 
-NODE_METRICS: SubjectMetrics[Nodes, Node] = SubjectMetrics(
+NODE_METRICS: SubjectMetrics[JudgedNodes, JudgedNode] = SubjectMetrics(
     region_families=(_COUNTS,),
     item_families=_OF_EACH_NODE,
-    items=lambda nodes: nodes.current,
-    item_labels=lambda region, node: name_labels(node.name, region.cluster),
-    item_identity=lambda node: (node.name, node.own_name, *_info_labels(node)),
+    items=lambda judged: judged.nodes,
+    item_labels=lambda region, judged: name_labels(judged.node.name, region.cluster),
+    item_identity=_identity,
     items_per_hour=NODES_PER_HOUR,
 )

@@ -1,47 +1,15 @@
-"""Nodes as values: the list of a region, without the nodes that were replaced, and with a unique name for each node."""
+"""The list of a region's nodes as a value, with a unique name for each node."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import KW_ONLY, dataclass, field, replace
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from nomad_exporter.nomad.agent import RegionKey
-
-DOWN = "down"
-
-NODE_STATUSES = ("initializing", "ready", "disconnected", DOWN)
-
-
-@dataclass(frozen=True, slots=True)
-class Node:
-    """A client as the servers know it. What they did not report is empty or None."""
-
-    id: str
-    name: str
-    """The name that the node has registered. In ``Nodes.current``, it is the node's unique label ``agent`` instead."""
-    _: KW_ONLY
-    address: str = ""
-    """The host of its HTTP API, without the port."""
-    datacenter: str = ""
-    pool: str = ""
-    node_class: str = ""
-    version: str = ""
-    status: str = ""
-    eligible: bool | None = None
-    draining: bool | None = None
-    create_index: int = 0
-    """The index of the Raft log at which the node was registered."""
-    modify_index: int = 0
-    """The index of the Raft log at which the node last changed."""
-    own_name: str = ""
-    """The name that the node has registered, if ``name`` differs from it."""
-
-    @property
-    def is_lost(self) -> bool:
-        """Whether the node is down but still eligible, which means that nobody drained it first."""
-        return self.status == DOWN and bool(self.eligible)
+from nomad_exporter.regions.nodes.node import NODE_STATUSES, Node
+from nomad_exporter.regions.nodes.succession import successors_with_same_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,9 +45,14 @@ class Nodes:
     names: NodeNames = OWN_NAMES
 
     @cached_property
+    def successors(self) -> Mapping[str, str]:
+        """For each dead node whose name has passed to a new node, the ID of that node, by the dead node's ID."""
+        return successors_with_same_name(self.listed)
+
+    @cached_property
     def current(self) -> tuple[Node, ...]:
-        """The nodes that were not replaced, sorted by name. No two of them have the same name."""
-        nodes = _name_uniquely(_without_replaced(self.listed), self.names)
+        """The nodes whose name has not passed to a new node, sorted by name. No two of them have the same name."""
+        nodes = _name_uniquely((node for node in self.listed if node.id not in self.successors), self.names)
         return tuple(sorted(nodes, key=lambda node: node.name))
 
     @cached_property
@@ -93,11 +66,6 @@ class Nodes:
         """The IDs of the nodes on which Nomad may place allocations."""
         return frozenset(node.id for node in self.listed if node.status == "ready" and node.eligible)
 
-    @cached_property
-    def lost(self) -> tuple[str, ...]:
-        """The names of the current nodes that are lost."""
-        return tuple(node.name for node in self.current if node.is_lost)
-
 
 def with_names(names_by_region: Mapping[RegionKey, NodeNames], region: RegionKey, nodes: Nodes) -> Nodes:
     """Return the ``nodes`` of a region with the names from discovery. Return the same object if it has these names."""
@@ -105,23 +73,6 @@ def with_names(names_by_region: Mapping[RegionKey, NodeNames], region: RegionKey
     if names is nodes.names or names == nodes.names:
         return nodes
     return replace(nodes, names=names)
-
-
-def _without_replaced(nodes: Collection[Node]) -> list[Node]:
-    """Return the nodes, except those that are down and have a successor.
-
-    A successor is a living node with the same name. It either has the same address, or was created after the old node
-    went down.
-    """
-    living = [node for node in nodes if node.status != DOWN]
-    living_places = {(node.name, node.address) for node in living}
-    oldest_first = sorted(living, key=lambda node: node.create_index)
-    newest_creation = {node.name: node.create_index for node in oldest_first}
-
-    def has_successor(node: Node) -> bool:
-        return (node.name, node.address) in living_places or newest_creation.get(node.name, 0) > node.modify_index
-
-    return [node for node in nodes if node.status != DOWN or not has_successor(node)]
 
 
 def _name_uniquely(nodes: Iterable[Node], names: NodeNames) -> Iterable[Node]:

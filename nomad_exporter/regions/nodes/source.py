@@ -4,26 +4,22 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import Annotated
 from urllib.parse import quote
 
 import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.base.text import printable
-from nomad_exporter.nomad.decoding import TEXT_LIMIT, LenientDecoder
+from nomad_exporter.nomad.decoding import LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources.source import Get, NoLeader, Source, TooMany
 from nomad_exporter.regions.headers import decode_index, has_leader
-from nomad_exporter.regions.nodes.model import (
-    NODE_STATUSES,
-    Node,
-    Nodes,
-)
+from nomad_exporter.regions.nodes.decoding import decode_node
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Node
 
 NODES_LIMIT = 20_000
 """Maximum number of nodes in a region. A longer list is rejected."""
@@ -35,27 +31,7 @@ PATH = "/v1/nodes"
 FIRST_PAGE = f"{PATH}?stale&per_page=1"
 """The first page has a single node, because its headers may show that the list has not changed."""
 
-_Text = Annotated[str, msgspec.Meta(max_length=TEXT_LIMIT)]
-
-
-class _Node(msgspec.Struct, rename="pascal"):
-    id: _Text = msgspec.field(name="ID")
-    name: _Text
-    address: _Text = ""
-    datacenter: _Text = ""
-    node_pool: _Text = ""
-    node_class: _Text = ""
-    version: _Text = ""
-    status: _Text = ""
-    scheduling_eligibility: _Text = ""
-    drain: bool | None = None
-    create_index: int = 0
-    modify_index: int = 0
-
-
 _BODY = Decoder(list[msgspec.Raw])
-_NODE = Decoder(_Node)
-_ELIGIBILITIES = {"eligible": True, "ineligible": False}
 
 
 def decode(reply: Reply) -> Nodes:
@@ -77,7 +53,7 @@ def _decode_list(reply: Reply) -> Nodes:
     decoder = LenientDecoder()
     nodes: dict[str, Node] = {}
     for raw in raw_nodes:
-        node = _decode_node(raw, decoder)
+        node = decode_node(raw, decoder)
         if node:
             nodes[node.id] = node
     return Nodes(
@@ -86,30 +62,6 @@ def _decode_list(reply: Reply) -> Nodes:
         next_token=reply.headers.get(b"x-nomad-nexttoken", b"").decode("latin-1"),
         invalid_fields=tuple(decoder.invalid_fields),
         has_leader=has_leader(reply),
-    )
-
-
-def _decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
-    """Decode one node. Return None if it has no ID or no name, or if a value has the wrong type."""
-    # Other sources decode field by field. That takes four times as long, and there can be thousands of nodes.
-    fields = decoder.read(raw, _NODE, "[]")
-    if fields is None or not (fields.id and fields.name):
-        return None
-    if fields.status not in ("", *NODE_STATUSES):
-        decoder.mark_invalid("[].Status")
-    return Node(
-        printable(fields.id),
-        printable(fields.name),
-        address=printable(fields.address),
-        datacenter=printable(fields.datacenter),
-        pool=printable(fields.node_pool),
-        node_class=printable(fields.node_class),
-        version=printable(fields.version),
-        status=fields.status if fields.status in NODE_STATUSES else "",
-        eligible=_ELIGIBILITIES.get(fields.scheduling_eligibility),
-        draining=fields.drain,
-        create_index=fields.create_index,
-        modify_index=fields.modify_index,
     )
 
 

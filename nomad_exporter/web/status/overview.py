@@ -15,9 +15,9 @@ from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.jobs import NO_JOBS, JobsOverview
@@ -216,7 +216,7 @@ def build_overview(
     has_all_rows: bool = False,
     has_cluster_rows: bool = True,
     discoveries: Collection[Discovery] = (),
-    nodes: Mapping[RegionKey, Nodes] = MappingProxyType({}),
+    nodes: Mapping[RegionKey, JudgedNodes] = MappingProxyType({}),
     jobs: JobsOverview = NO_JOBS,
 ) -> Overview:
     """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.

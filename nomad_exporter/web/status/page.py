@@ -10,7 +10,6 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
@@ -58,7 +57,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         has_all_rows=has_all_rows,
         has_cluster_rows=not named_agents,
         discoveries=discoveries,
-        nodes=site.regions.fresh_answers(NODES, now),
+        nodes=site.nodes(now),
         jobs=build_jobs_overview(regions, now, has_all_rows=has_all_rows),
     )
     names = Names(entry.snapshot for entry in site.store.entries())

@@ -13,9 +13,11 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.regions.nodes.model import NODE_STATUSES, Nodes
+from nomad_exporter.regions.nodes.node import NODE_STATUSES
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.nodes.conditions import NodeCondition
+from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import poll_reason
@@ -110,7 +112,7 @@ class ClusterRow:
         return self.tone
 
 
-def cluster_row(cluster: ClusterState, nodes: Nodes | None, strip: Strip) -> ClusterRow:
+def cluster_row(cluster: ClusterState, nodes: JudgedNodes | None, strip: Strip) -> ClusterRow:
     """Return the row of a cluster. ``nodes`` is None if no server has recently listed the nodes."""
     name = cluster_name(cluster.name, cluster.region)
     status = cluster.status
@@ -131,7 +133,7 @@ def cluster_row(cluster: ClusterState, nodes: Nodes | None, strip: Strip) -> Clu
         servers=_count_ready(cluster.servers),
         clients=_count_ready(cluster.clients),
         nodes=_nodes(nodes) if nodes else "",
-        has_lost_nodes=bool(nodes and nodes.lost),
+        has_lost_nodes=bool(nodes and nodes.counts[NodeCondition.LOST]),
         advice=advice,
     )
 
@@ -143,13 +145,15 @@ def _voters(cluster: ClusterState) -> str:
     return f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
 
 
-def _nodes(nodes: Nodes) -> str:
+def _nodes(nodes: JudgedNodes) -> str:
     """Return the number of nodes by status, and the names of the nodes that went down without a drain."""
     # The counts are split by eligibility, which the page does not show.
-    numbers = {status: nodes.counts[status, True] + nodes.counts[status, False] for status in NODE_STATUSES}
+    counts = nodes.answer.counts
+    numbers = {status: counts[status, True] + counts[status, False] for status in NODE_STATUSES}
     text = ", ".join(f"{number} {status}" for status, number in numbers.items() if number)
-    if nodes.lost:
-        text += f"; not drained: {format_list(nodes.lost)}"
+    lost = [judged.node.name for judged in nodes.with_condition(NodeCondition.LOST)]
+    if lost:
+        text += f"; not drained: {format_list(lost)}"
     return text
 
 

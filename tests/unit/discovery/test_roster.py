@@ -15,7 +15,7 @@ from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails
-from nomad_exporter.regions.nodes.model import Node
+from nomad_exporter.regions.nodes.node import Node
 from tests.support.discovery import seed
 
 SEED = SeedInfo(seed(), "global", seed().agent.address, -1)

@@ -9,7 +9,9 @@ from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Node
+from nomad_exporter.verdicts.nodes.judge import judge_nodes
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
 
@@ -29,16 +31,21 @@ def subject_with(items_per_hour):
 def listing(*nodes, seconds=0.0, items_per_hour=100):
     subject = subject_with(items_per_hour)
     answer = Nodes(nodes)
-    return Listing(RegionKey("default", "global"), subject, answer, NOW + seconds, NOW + seconds, ANY_SERVER, answer)
+    judgement = judge_nodes(answer, None, NOW.wall)
+    return Listing(RegionKey("default", "global"), subject, answer, NOW + seconds, NOW + seconds, ANY_SERVER, judgement)
+
+
+def chunks_by_node(rendered):
+    return {judged.node: chunks for judged, chunks in rendered.item_chunks.items()}
 
 
 def test_only_changed_nodes_are_rendered_again():
     before = render_listing(listing(node(1), node(2)), None)
     after = render_listing(listing(node(1), node(2, "down")), before)
 
-    assert after.item_chunks[node(1)] is before.item_chunks[node(1)]
-    assert b'status="down"} 1' in b"".join(after.item_chunks[node(2, "down")])
-    assert node(2) not in after.item_chunks
+    assert chunks_by_node(after)[node(1)] is chunks_by_node(before)[node(1)]
+    assert b'status="down"} 1' in b"".join(chunks_by_node(after)[node(2, "down")])
+    assert node(2) not in chunks_by_node(after)
 
 
 def test_same_answer_is_not_rendered_again():
@@ -51,7 +58,7 @@ def test_same_answer_is_not_rendered_again():
 def test_nodes_beyond_the_budget_are_left_out_and_counted():
     rendered = render_listing(listing(node(1), node(2), node(3), items_per_hour=2), None)
 
-    assert list(rendered.item_chunks) == [node(1), node(2)]
+    assert list(chunks_by_node(rendered)) == [node(1), node(2)]
     assert rendered.omitted == {"nodes": 1}
 
 
@@ -61,5 +68,5 @@ def test_node_that_was_left_out_appears_in_the_next_hour_although_the_answer_is_
     left_out = render_listing(second, full)
     later = render_listing(replace(second, answered=NOW + HOUR), left_out)
 
-    assert list(left_out.item_chunks) == []
-    assert list(later.item_chunks) == [node(2)]
+    assert list(chunks_by_node(left_out)) == []
+    assert list(chunks_by_node(later)) == [node(2)]

@@ -22,7 +22,8 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
-from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Node
 from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_exporter.verdicts.thresholds import Thresholds
@@ -168,7 +169,7 @@ def test_without_a_leader_the_last_states_stay_until_they_are_too_old(monitor: M
     before = monitor.series("nomad_(node|cluster_nodes)")
     monitor.poll_for(4 * INTERVAL)
 
-    assert len(before) == 3 * (4 + 1 + 1 + 1) + 8
+    assert len(before) == 3 * (4 + 1 + 1 + 1 + 1 + 1) + 8
     assert monitor.series("nomad_(node|cluster_nodes)") == []
 
 

@@ -7,8 +7,10 @@ from functools import partial
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.nodes.model import Node, NodeNames, Nodes, with_names
+from nomad_exporter.regions.nodes.model import NodeNames, Nodes, with_names
+from nomad_exporter.regions.nodes.node import Node
 from nomad_exporter.regions.nodes.source import NODES
+from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
 
@@ -24,12 +26,16 @@ def store_with(*regions):
     return store
 
 
+def fresh_answers(store, now):
+    return {region: judged.answer for region, judged in store.fresh_judgements(NODES, now).items()}
+
+
 def test_each_region_has_its_newest_answer():
     store = store_with(EAST, WEST)
     newer = Nodes(())
     store.record(WEST, Reading(NODES, newer, NOW + 1, 0.0), ANY_SERVER)
 
-    assert store.fresh_answers(NODES, NOW + 1) == {EAST: ONE_NODE, WEST: newer}
+    assert fresh_answers(store, NOW + 1) == {EAST: ONE_NODE, WEST: newer}
 
 
 def test_slow_read_does_not_replace_the_answer_of_a_read_that_began_later():
@@ -42,8 +48,8 @@ def test_slow_read_does_not_replace_the_answer_of_a_read_that_began_later():
 def test_old_answer_is_kept_but_not_shown():
     store = store_with(EAST)
 
-    assert store.fresh_answers(NODES, NOW + 45) == {EAST: ONE_NODE}
-    assert store.fresh_answers(NODES, NOW + 46) == {}
+    assert fresh_answers(store, NOW + 45) == {EAST: ONE_NODE}
+    assert fresh_answers(store, NOW + 46) == {}
     assert store.get(EAST, NODES).answer is ONE_NODE
 
 
@@ -51,7 +57,7 @@ def test_only_the_regions_to_keep_remain():
     store = store_with(EAST, WEST)
     store.keep({WEST})
 
-    assert store.fresh_answers(NODES, NOW).keys() == {WEST}
+    assert fresh_answers(store, NOW).keys() == {WEST}
 
 
 def test_disabled_subject_loses_its_listings_and_takes_no_new_ones():
@@ -71,8 +77,8 @@ def test_new_names_apply_to_the_stored_answer_and_to_later_answers():
     later = store.record(EAST, Reading(NODES, Nodes(ONE_NODE.listed), NOW + 1, 0.0), ANY_SERVER)
 
     assert stored.listing.answered == NOW
-    assert [node.name for node in stored.rendered.item_chunks] == ["renamed"]
-    assert [node.name for node in later.rendered.item_chunks] == ["renamed"]
+    assert [judged.node.name for judged in stored.rendered.item_chunks] == ["renamed"]
+    assert [judged.node.name for judged in later.rendered.item_chunks] == ["renamed"]
 
 
 def test_subject_is_read_and_kept_only_for_its_clusters():
@@ -92,7 +98,7 @@ def test_each_answer_is_judged_with_the_previous_judgement_and_the_time_of_its_r
         calls.append((answer, previous, now))
         return judgement
 
-    judgement = Nodes(())
+    judgement = JudgedNodes(Nodes(()), ())
     store = region_store(judge=judge)
     store.record(EAST, Reading(NODES, ONE_NODE, NOW, 2.0), ANY_SERVER)
     store.record(EAST, Reading(NODES, ONE_NODE, NOW + 30, 2.0), ANY_SERVER)

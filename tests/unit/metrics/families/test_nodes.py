@@ -7,7 +7,8 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Node
 from nomad_exporter.regions.nodes.source import NODES
 from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
 from tests.support.recordings import read_nodes
@@ -50,4 +51,8 @@ def test_recorded_nodes_are_exported() -> None:
 def test_what_was_not_reported_is_absent() -> None:
     page = page_with(Nodes((Node("1", "c1"),)))
 
-    assert [line.partition("{")[0] for line in lines(page, "nomad_node_")] == ["nomad_node_info"]
+    assert [line.partition("{")[0] for line in lines(page, "nomad_node_")] == [
+        "nomad_node_condition",
+        "nomad_node_info",
+    ]
+    assert 'condition="unknown"' in lines(page, "nomad_node_condition")[0]

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Node
 
 
 def node(name: str = "c1", id: str = "11111111-a", status: str = "ready", **fields: Any) -> Node:
@@ -67,8 +68,18 @@ def test_counts_are_of_current_nodes_with_zeros() -> None:
     assert {key: number for key, number in counts.items() if number} == {("ready", True): 1, ("ready", False): 1}
 
 
-def test_lost_nodes_are_down_and_eligible() -> None:
-    drained = node("c2", "2", status="down", eligible=False)
-    lost = node("c3", "3", status="down", eligible=True)
+def test_one_new_machine_does_not_hide_several_dead_machines_with_its_name():
+    dead = [
+        node(id=f"{number}0000000-a", status="down", address=f"10.0.0.{number}", modify_index=20 + number)
+        for number in (1, 2, 3)
+    ]
+    new = node(id="40000000-a", address="10.0.0.4", create_index=30)
 
-    assert Nodes((node(eligible=True), drained, lost)).lost == ("c3",)
+    assert {each.id[0] for each in Nodes((*dead, new)).current} == {"1", "2", "4"}
+
+
+def test_machine_that_was_rebuilt_twice_is_one_node():
+    second = node(id="2", status="down", address="10.0.0.2", create_index=21, modify_index=30)
+    third = node(id="3", address="10.0.0.3", create_index=31)
+
+    assert Nodes((DOWN, second, third)).current == (third,)

@@ -9,7 +9,8 @@ import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.regions.nodes.model import Node, Nodes
+from nomad_exporter.regions.nodes.model import Nodes
+from nomad_exporter.regions.nodes.node import Driver, Node
 from nomad_exporter.regions.nodes.source import FIRST_PAGE, NODES, NODES_LIMIT
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 from tests.support.recordings import read_nodes
@@ -53,6 +54,8 @@ def test_recorded_node_has_all_fields() -> None:
         status="ready",
         eligible=True,
         draining=False,
+        has_drain_history=True,
+        drivers=tuple(Driver(name, is_healthy=True) for name in ("exec", "java", "mock_driver", "raw_exec")),
         create_index=15,
         modify_index=43,
     )
