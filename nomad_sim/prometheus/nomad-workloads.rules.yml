@@ -6,13 +6,15 @@
 # Thresholds, beside the `for` of each alert:
 #   offset 10m  NomadAllocationsQueued, nomad:job_pending:count: the default progress_deadline of a deployment.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
-#   / 2         nomad:job_failing:count: a group that keeps half of its allocations has recovered.
+#   / 2         nomad:job_failing:count: a group that keeps more than half of its allocations has recovered.
+#   15m         nomad:job_running:before_update: longer than the default progress_deadline, by which an update has failed.
 #   4 in 1h     nomad:task_restarting:count: the default restart policies allow 2 restarts, and 3 for a batch job.
+#   [1h]        NomadTaskOutOfMemory: how long a kill counts. By default, Nomad delays a replacement for up to an hour.
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
 groups:
   # The order matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they recorded
-  # at the evaluation before.
+  # at the evaluation before. That needs Prometheus' own rule engine: see README.md for the alerts that work on vmalert.
   - name: nomad-workloads
     rules:
       # The server whose job summary is current. A former leader serves its last one for a minute, but expects no
@@ -23,20 +25,13 @@ groups:
             topk by (nomad_cluster, nomad_region) (1, nomad_nomad_heartbeat_active and nomad_nomad_job_status_running{agent!=""})
           )
 
-      # The labels of a client's current series. After a change of its status, the old series stay for a minute.
-      - record: nomad:telemetry_client:info
-        expr: |
-          group by (nomad_cluster, nomad_region, agent, node_status, node_scheduling_eligibility) (
-            topk by (nomad_cluster, agent) (1, last_over_time(nomad_client_uptime{agent!=""}[3m]))
-          )
-
       # Allocations by status, if there are any. Each run of a periodic or parameterized job is an exported_job of its own,
       # with its parent as nomad_job. Without a leader there is no summary, so the last one is kept for an hour.
       - record: nomad:job_allocations:count
         expr: |
           max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, exported_job, status) (
             label_replace(label_replace(label_replace(
-              {__name__=~"nomad_nomad_job_summary_(queued|starting|running|complete|failed|lost)"} > 0
+              {__name__=~"nomad_nomad_job_summary_(queued|starting|running|complete|failed|lost|unknown)"} > 0
               and on (nomad_cluster, nomad_region, agent) nomad:telemetry_leader:info,
               "status", "$1", "__name__", "nomad_nomad_job_summary_(.+)"),
               "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
@@ -74,17 +69,39 @@ groups:
           * ignoring (exported_job, status) group_left () (min_over_time(nomad:job_failed:bool[5m]) and nomad:job_failed:bool == 1)
           unless ignoring (exported_job, status) nomad:job_failing:count offset 1s
 
+      # What ran 15 minutes before a failure. An update that fails has stopped some allocations, and more have failed. If
+      # at least as many have completed as failed, the value is 0, because fewer may be wanted now.
+      - record: nomad:job_running:before_update
+        expr: |
+          (nomad:job_allocations:count{status="running"} offset 15m)
+          * ignoring (exported_job, status) group_left () (
+            sum_over_time(nomad:job_allocations:increase{status="failed"}[15m])
+              > bool ignoring (status) sum_over_time(nomad:job_allocations:increase{status="complete"}[15m])
+            or nomad:job_failed:bool
+          )
+          and ignoring (exported_job, status) nomad:job_failed:bool == 1
+
       # The recent failures of task groups that have not recovered.
       - record: nomad:job_failing:count
         expr: |
           sum without (status) (sum_over_time(nomad:job_allocations:increase{status="failed"}[1d]))
-          # No allocation has completed since, and the job was not purged.
+          # No allocation has completed since.
           and last_over_time(nomad:job_failed:bool[1d]) == 1
-          and ignoring (exported_job, status) nomad:job_allocations:count{status="failed"}
+          # The job was not purged. When Nomad collects a failed run as garbage, its parent remains, with a summary of zeros.
+          and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group) (
+            nomad:job_allocations:count{status="failed"}
+            or label_replace(label_replace(
+              nomad_nomad_job_summary_running == 0,
+              "nomad_job", "$1", "exported_job", "(.+)"),
+              "nomad_namespace", "$1", "namespace", "(.+)")
+              unless on (nomad_cluster, nomad_region, nomad_namespace, exported_job) nomad:job_allocations:count
+          )
           unless ignoring (exported_job, status) (
-            # Recovered: the run that failed has at least half of its allocations; a failed canary is never replaced.
+            # Recovered: the run that failed still has enough allocations. Not all, because a failed canary is never replaced.
             nomad:job_allocations:count{status="running"} and ignoring (status) nomad:job_allocations:count{status="failed"}
             unless nomad:job_allocations:count{status="running"} < last_over_time(nomad:job_running:before_failure[1d]) / 2
+            # Exactly half is too little, unless the other half were canaries, which did not run before the update.
+            unless nomad:job_allocations:count{status="running"} <= last_over_time(nomad:job_running:before_update[1d]) / 2
             # None has just failed.
             unless ignoring (exported_job, status) last_over_time(nomad:job_failed:bool[5m])
             # No replacement has waited since.
@@ -92,7 +109,7 @@ groups:
               (nomad:job_failing:count offset 1s)
               and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(label_replace(
                 last_over_time(nomad_nomad_broker_eval_waiting[3m]),
-                "nomad_job", "$1", "exported_job", "(.+)"),
+                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
                 "nomad_namespace", "$1", "namespace", "(.+)")
             )
           )
@@ -114,7 +131,7 @@ groups:
               "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
               "nomad_namespace", "$1", "namespace", "(.+)")
           )
-          or nomad:task_restarts:count and on (nomad_cluster, agent) up{agent!=""} == 0
+          or nomad:task_restarts:count and on (nomad_cluster, nomad_region, agent) up{agent!=""} == 0
 
       # Restarts since the evaluation before. increase() misses them: the counter begins at 1, and Nomad drops it a minute
       # after the last restart.
@@ -131,18 +148,20 @@ groups:
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
 
       # The same run must have waited ten minutes ago: a queue of dispatched jobs that moves is no fault.
+      # Nomad keeps the count of a task group that was removed while it was queued, even after a stop of the job.
       - alert: NomadAllocationsQueued
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 10m
           )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            has allocations that find no client: {{ $value }}.
+            has allocations that wait for a client: {{ $value }}.
           description: >-
             {{ $job := printf `{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q}`
             $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
@@ -152,13 +171,14 @@ groups:
             {{ with printf "max(nomad_nomad_blocked_evals_job_memory%s) > 0" $job | query -}}
             Memory is lacking: they need {{ . | first | value | printf "%.0f" }} MiB. {{ end -}}
             First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            under Placement Failure.
+            under Placement Failure. If there is none, Nomad's count may be wrong: run `nomad system reconcile summaries`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsQueued'
 
       # An allocation is also pending between two restarts of its task, which has its own alert.
       - alert: NomadAllocationsPending
         expr: |
           sum without (task_group) (nomad:job_pending:count unless ignoring (task, agent, alloc_id) nomad:task_restarting:count)
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
         for: 5m
         labels:
           severity: warning
@@ -167,9 +187,10 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has allocations that are placed and do not start: {{ $value }}.
           description: >-
-            They wait for a template, an image, a volume or their next restart; more clients do not help.
+            A task may wait for a template, an image, a volume or its next restart.
             First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events in `nomad alloc status`.
+            then the events of a pending allocation. If there is none, Nomad's count is wrong: run
+            `nomad system reconcile summaries`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
@@ -188,7 +209,7 @@ groups:
           description: >-
             Telemetry does not tell how many allocations should run, or whether Nomad will replace the failed ones.
             First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then `nomad alloc status` of a failed allocation.
+            then the events of a failed allocation.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsFailing'
 
       # Nomad usually replaces them. The warnings are NomadNodeDown, and NomadAllocationsQueued if no client has room.
@@ -203,10 +224,35 @@ groups:
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
-            If the client is only cut off, they still run there, beside any replacements.
+            If the client is only cut off, they may still run there, beside any replacements.
             First look: `nomad node status`, then
             `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsLost'
+
+      # A replaced allocation stays unknown, too, and telemetry has no wanted count. So it proves that a replacement is
+      # missing only if the task group has fewer other allocations than unknown ones.
+      - alert: NomadAllocationsUnknown
+        expr: |
+          sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad:job_allocations:count{status="unknown"}
+            unless ignoring (status) (
+              sum without (status) (nomad:job_allocations:count{status=~"queued|starting|running"})
+              >= ignoring (status) nomad:job_allocations:count{status="unknown"}
+            )
+          )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            has allocations on disconnected clients, and not all have a replacement. Unknown allocations: {{ $value }}.
+          description: >-
+            Nomad does not know whether they still run. If the job must not run twice, start no copy before you know.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            which names their nodes.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsUnknown'
 
       - alert: NomadTaskRestarting
         expr: |
@@ -219,10 +265,43 @@ groups:
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
             {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} restarted {{ $value }} times in an hour.
           description: >-
-            Its allocation has not failed, so Nomad does not move it, and shows the job as running.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events in `nomad alloc status`.
+            Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q})`
+            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job $labels.task_group $labels.task | query }},
+            then `nomad alloc status -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskRestarting'
+
+      # increase() misses a kill: the counter begins at 1, and Nomad drops it a minute after the last kill. So any sample
+      # proves a recent kill, and the highest value of each allocation is a lower bound of their number.
+      - alert: NomadTaskOutOfMemory
+        expr: |
+          sum without (alloc_id) (
+            max by (nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task, alloc_id) (
+              label_replace(label_replace(
+                max_over_time(nomad_client_allocs_oom_killed{agent!=""}[1h]),
+                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+                "nomad_namespace", "$1", "namespace", "(.+)")
+            )
+          )
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} was killed for lack of memory in the last hour.
+            Kills so far: at least {{ $value }}.
+          description: >-
+            The task has reached its memory limit, or its client has run out of memory.
+            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            {{- with printf `topk(1, max_over_time(nomad_client_allocs_oom_killed{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q, task_group=%q, task=%q}[1h]))`
+            $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
+            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[[:punct:]]` `\$0` $labels.nomad_job))
+            $labels.task_group $labels.task | query }},
+            then `nomad alloc status -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'
 
       # Nomad calls them ready. Those that it calls waiting are delayed on purpose, and blocked ones wait for a client.
       - alert: NomadEvaluationsWaiting
@@ -235,17 +314,26 @@ groups:
           summary: >-
             Evaluations of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} wait for a scheduler: {{ $value }}.
           description: >-
-            New jobs and replacements are placed late; running allocations are not affected. A restart of the leader does
-            not shorten the queue. First look: `nomad eval list -namespace '*' -status pending`.
+            New jobs and replacements may be placed late. A restart of the leader does not shorten the queue.
+            First look: `nomad eval list -namespace '*' -status pending`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadEvaluationsWaiting'
+
+  - name: nomad-workloads-clients
+    rules:
+      # The labels of a client's current series. After a change of its status, the old series stay for a minute.
+      - record: nomad:telemetry_client:info
+        expr: |
+          group by (nomad_cluster, nomad_region, agent, node_status, node_scheduling_eligibility) (
+            topk by (nomad_cluster, nomad_region, agent) (1, last_over_time(nomad_client_uptime{agent!=""}[3m]))
+          )
 
       # What the machine uses, not what is allocated: Nomad fills a client on purpose.
       - alert: NomadNodeMemoryLow
         expr: |
           min by (nomad_cluster, nomad_region, agent) (
-            last_over_time(nomad_client_host_memory_available[3m]) / last_over_time(nomad_client_host_memory_total[3m])
-            and on (nomad_cluster, agent, node_status, node_scheduling_eligibility) nomad:telemetry_client:info
-          ) < 0.05
+            last_over_time(nomad_client_host_memory_available[3m]) / last_over_time(nomad_client_host_memory_total[3m]) < 0.05
+            and on (nomad_cluster, nomad_region, agent, node_status, node_scheduling_eligibility) nomad:telemetry_client:info
+          )
         for: 10m
         labels:
           severity: warning
@@ -254,7 +342,7 @@ groups:
             Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
             {{ $value | humanizePercentage }} of its memory left.
           description: >-
-            The kernel may kill tasks, and Nomad still places new ones there.
+            The kernel may kill tasks. Nomad's scheduler does not consider how much memory is really in use.
             First look: `nomad node status -self -stats` on the client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeMemoryLow'
 
@@ -262,9 +350,9 @@ groups:
       - alert: NomadNodeDiskLow
         expr: |
           max by (nomad_cluster, nomad_region, agent, disk) (
-            last_over_time({__name__=~"nomad_client_host_disk_(used|inodes)_percent", disk!~"/dev/(loop|sr).*"}[3m])
-            and on (nomad_cluster, agent, node_status, node_scheduling_eligibility) nomad:telemetry_client:info
-          ) > 90
+            last_over_time({__name__=~"nomad_client_host_disk_(used|inodes)_percent", disk!~"/dev/(loop|sr).*"}[3m]) > 90
+            and on (nomad_cluster, nomad_region, agent, node_status, node_scheduling_eligibility) nomad:telemetry_client:info
+          )
         for: 10m
         labels:
           severity: warning
@@ -273,16 +361,32 @@ groups:
             Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             is {{ $value | printf "%.0f" }}% full.
           description: >-
-            Tasks fail when the space or the inodes run out, and Nomad still places new ones there.
+            Tasks may fail when the space or the inodes run out. Nomad's scheduler does not consider how full a disk is.
             First look: `df -h; df -i` on the client.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDiskLow'
 
-      # Otherwise the rules above are silent without a word. An agent that is down has its own alert.
+  # Otherwise the rules above are silent without a word. If Prometheus scrapes no telemetry at all, nothing fires.
+  - name: nomad-workloads-monitoring
+    interval: 1m
+    rules:
+      # The leader, as the exporter sees it, if Prometheus scrapes it. Filtered telemetry may not tell who leads.
+      - record: nomad:telemetry_scraped_leader:info
+        expr: |
+          group by (nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_agent_info{role=~"server.*"}[3m])
+            and on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_leader[3m]) == 1
+            and on (nomad_cluster, nomad_region, agent) max_over_time(up{agent!=""}[3m]) == 1
+          )
+
+      # An agent that is down has its own alert. nomad_agent_up has no region, so nomad_agent_info provides it.
       - alert: NomadTelemetryMissing
         expr: |
           count by (nomad_cluster, nomad_region) (
             max by (nomad_cluster, nomad_region, agent) (up{agent!=""}) == 0
-            and on (nomad_cluster, agent) min_over_time(nomad_agent_up[3m]) == 1
+            and on (nomad_cluster, nomad_region, agent) (
+              last_over_time(nomad_agent_info[3m])
+              and on (job, instance, nomad_cluster, agent) min_over_time(nomad_agent_up[3m]) == 1
+            )
           )
         for: 10m
         labels:
@@ -291,6 +395,107 @@ groups:
           summary: >-
             Prometheus cannot scrape running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}: {{ $value }}.
           description: >-
-            Alerts about their jobs, memory and disks cannot fire; the alerts of the exporter still work.
-            First look: the error on the page Targets of Prometheus.
+            Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
+            First look: the error of each target in Prometheus, under Status.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryMissing'
+
+      # The rules need two gauges to find the leader, and six statuses of its summary. A region without jobs has no summary.
+      # The status `unknown` is not required, because Nomad has it only since 1.3.
+      - alert: NomadTelemetryIncomplete
+        expr: |
+          group by (nomad_cluster, nomad_region) (
+            nomad:telemetry_scraped_leader:info
+              unless on (nomad_cluster, nomad_region, agent)
+                (last_over_time(nomad_nomad_heartbeat_active[3m]) and last_over_time(nomad_nomad_job_status_running[3m]))
+            or last_over_time(nomad_nomad_job_status_running{agent!=""}[3m]) > 0
+              unless on (nomad_cluster, nomad_region, agent) count by (nomad_cluster, nomad_region, agent) (
+                group by (nomad_cluster, nomad_region, agent, __name__) (
+                  last_over_time({__name__=~"nomad_nomad_job_summary_(queued|starting|running|complete|failed|lost)"}[3m])
+                )
+              ) == 6
+          )
+        for: 15m
+        labels:
+          severity: warning
+          cause: no_job_summary
+        annotations:
+          summary: >-
+            The telemetry of the leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} lacks series about jobs.
+          description: >-
+            NomadAllocationsQueued, NomadAllocationsPending, NomadAllocationsFailing, NomadAllocationsLost and
+            NomadAllocationsUnknown need these series. First look: the `telemetry` block of the servers. `prefix_filter` and
+            `filter_default` must let nomad.nomad.job_summary, nomad.nomad.job_status and nomad.nomad.heartbeat pass, and
+            `use_node_name` must not be combined with `disable_hostname`.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
+
+      # Every server has this gauge, even if it has no evaluations.
+      - alert: NomadTelemetryIncomplete
+        expr: |
+          group by (nomad_cluster, nomad_region) (
+            nomad:telemetry_scraped_leader:info
+            unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_nomad_broker_total_ready[3m])
+          )
+        for: 15m
+        labels:
+          severity: warning
+          cause: no_broker_series
+        annotations:
+          summary: >-
+            The telemetry of the leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} lacks series about evaluations.
+          description: >-
+            NomadEvaluationsWaiting cannot fire. First look: the `telemetry` block of the servers. `prefix_filter` and
+            `filter_default` must let nomad.nomad.broker pass, and `use_node_name` must not be combined with `disable_hostname`.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
+
+      # The counters of tasks exist only after an event, so no rule can tell whether a filter hides them.
+      - alert: NomadTelemetryIncomplete
+        expr: |
+          count by (nomad_cluster, nomad_region) (
+            max by (nomad_cluster, nomad_region, agent) (max_over_time(up{agent!=""}[3m])) == 1
+            unless on (nomad_cluster, nomad_region, agent) (
+              last_over_time(nomad_client_uptime[3m])
+              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_memory_available[3m])
+              and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_disk_used_percent[3m])
+            )
+            and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
+          )
+        for: 15m
+        labels:
+          severity: warning
+          cause: no_host_series
+        annotations:
+          summary: >-
+            Clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} whose telemetry lacks series about their machine:
+            {{ $value }}.
+          description: >-
+            NomadNodeMemoryLow and NomadNodeDiskLow need these series. If a filter hides nomad.client.allocs, too,
+            NomadTaskRestarting and NomadTaskOutOfMemory cannot fire. First look: the `telemetry` block of the clients. It needs
+            `publish_node_metrics = true`, `prefix_filter` and `filter_default` must let nomad.client pass, and
+            `use_node_name` must not be combined with `disable_hostname`.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
+
+      # Series without the labels name no region, so this fires for each region whose servers or clients have no series with
+      # the labels. Nomad's own label `host` tells whether a second scrape job only duplicates agents that have the labels.
+      - alert: NomadTelemetryIncomplete
+        expr: |
+          group by (nomad_cluster, nomad_region) (
+            last_over_time(nomad_agent_info{role=~"server.*"}[3m])
+              unless on (nomad_cluster, nomad_region) nomad_nomad_heartbeat_active{agent!=""}
+              and on () (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!=""})
+            or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
+              unless on (nomad_cluster, nomad_region) nomad_client_uptime{agent!=""}
+              and on () (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!=""})
+          )
+        for: 15m
+        labels:
+          severity: warning
+          cause: no_labels
+        annotations:
+          summary: >-
+            Prometheus scrapes Nomad's telemetry without the label agent, and has none with that label from the servers or the
+            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+          description: >-
+            The alerts of nomad-workloads.rules.yml ignore such series: those about allocations and evaluations need the
+            servers, and those about tasks, memory and disks need the clients. First look: the scrape job of Nomad's
+            telemetry, which must set the labels agent, nomad_cluster and nomad_region from the exporter's /sd.
+          runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'

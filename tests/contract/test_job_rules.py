@@ -223,7 +223,7 @@ def region(*, monitored=((1, LONG),), has_leader=1, **more):
     return {
         f"nomad_cluster_jobs_monitored{{{REGION}}}": monitored,
         f"nomad_cluster_has_leader{{{REGION}}}": [(has_leader, LONG)],
-        f'nomad_agent_info{{{REGION},agent="s1"}}': [(1, LONG)],
+        f'nomad_agent_info{{{REGION},agent="s1",role="server"}}': [(1, LONG)],
         **{f"{name}{{{labels}}}": [(value, LONG)] for name, (labels, value) in more.items()},
     }
 

@@ -24,6 +24,9 @@ QUEUED, PENDING, FAILING, RESTARTING, WAITING, MEMORY, DISK, MISSING = (
         *("NodeMemoryLow", "NodeDiskLow", "TelemetryMissing"),
     )
 )
+UNKNOWN, KILLED, INCOMPLETE = (
+    {(f"Nomad{name}", "warning"): 1} for name in ("AllocationsUnknown", "TaskOutOfMemory", "TelemetryIncomplete")
+)
 LOST = {("NomadAllocationsLost", "info"): 1}
 
 
@@ -45,8 +48,23 @@ def lasting(recording, agent):
     return {key: [(value, LONG)] for key, value in only(scraped(recording, agent), subjects).items()}
 
 
-RECORDED = lasting("workloads/leader", "s1") | lasting("workloads/follower", "s2") | lasting("workloads/client", "c1")
-RECORDED['nomad_agent_up{job="nomad",instance="e1",nomad_cluster="prod",agent="c1"}'] = [(1, LONG)]
+def polled(agent, role, *, is_leader=False):
+    """Return the exporter's series about a running agent."""
+    labels = f'job="nomad",instance="e1",nomad_cluster="prod",agent="{agent}"'
+    values = {f"nomad_agent_up{{{labels}}}": 1, f'nomad_agent_info{{{labels},nomad_region="global",role="{role}"}}': 1}
+    if "server" in role:
+        values[f"nomad_agent_leader{{{labels}}}"] = int(is_leader)
+    return {key: [(value, LONG)] for key, value in values.items()}
+
+
+READY_CLIENTS = (
+    'nomad_cluster_clients{job="nomad",instance="e1",nomad_cluster="prod",nomad_region="global",state="ready"}'
+)
+EXPORTER = polled("s1", "server", is_leader=True) | polled("s2", "server") | polled("c1", "client")
+EXPORTER[READY_CLIENTS] = [(1, LONG)]
+
+TELEMETRY = lasting("workloads/leader", "s1") | lasting("workloads/follower", "s2") | lasting("workloads/client", "c1")
+RECORDED = EXPORTER | TELEMETRY
 
 CALM = without(RECORDED, "too-big|crashes")
 """The job web runs three allocations; it has lost one before. The batch job report has ended well."""
@@ -57,9 +75,9 @@ def steps(*values, every=1):
     return [*((value, every) for value in values), (values[-1], LONG)]
 
 
-def web(**statuses):
-    """Return the calm cluster in which the summary of the job web changes."""
-    return changed(CALM, *((f"summary_{status}.*web", values) for status, values in statuses.items()))
+def web(at=START, **statuses):
+    """Return the calm cluster in which the summary of the job web changes from a minute on."""
+    return changed(CALM, *((f"summary_{status}.*web", values) for status, values in statuses.items()), start=at)
 
 
 def submitted(job, at=START, **statuses):
@@ -83,8 +101,21 @@ def merged(parts):
 
 def with_new_leader(series, at, after=0):
     """Return the series if s1 steps down at a minute, keeps its summary for another, and s3 leads ``after`` minutes."""
-    former = changed(ended(series, at + 1, "_job_|eval_waiting"), ("heartbeat_active.*s1", steps(0)), start=at)
+    former = changed(
+        ended(series, at + 1, "_job_|eval_waiting"), ("(heartbeat_active|agent_leader).*s1", steps(0)), start=at
+    )
     return former | begun(renamed(only(series, '"s1"'), '"s1', '"s3'), at + after)
+
+
+def in_west(series):
+    """Return the series of another region of the cluster, whose agents have the same names, and another exporter."""
+    return renamed(renamed(renamed(series, '"global"', '"west"'), 'instance="', 'instance="west-'), '"vm"', '"west"')
+
+
+def stopped(job, at):
+    """Return the exporter's state of a job that is stopped at a minute."""
+    labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
+    return {f'nomad_job_state{{{labels},state="stopped",condition="ok"}}': [(None, at), (1, LONG)]}
 
 
 def case(name, series, firing):
@@ -99,6 +130,8 @@ TOO_BIG = CALM | begun(only(RECORDED, "too-big"), START)
 CRASHED = CALM | begun(only(RECORDED, "crashes"), START)
 LOOP = web(starting=steps(1)) | counter(steps(*range(2, 80, 3)))
 WEB_WAITS = renamed(only(RECORDED, "eval_waiting"), "crashes", "web")
+ONCE = [(1, 1), *GONE]
+"""A counter of one event, which Nomad drops after a minute."""
 
 FAULTS = {
     "job does not fit": (TOO_BIG, 20, QUEUED),
@@ -118,6 +151,14 @@ FAULTS = {
     "batch job fails before its first scrape": (CALM | submitted("batch", failed=steps(2)), 15, FAILING),
     "update crashes": (web(complete=steps(4), running=steps(0), failed=steps(0, 3)), 16, FAILING),
     "one allocation of three waits": (web(running=steps(2), failed=steps(1)) | WEB_WAITS, 15, FAILING),
+    "one allocation of a dispatched run waits": (
+        CALM
+        | submitted("work/dispatch-1", running=steps(2), failed=steps(1))
+        | renamed(WEB_WAITS, "web", "work/dispatch-1"),
+        15,
+        FAILING,
+    ),
+    "disconnected allocations are not replaced": (web(running=steps(1), unknown=steps(2)), 15, UNKNOWN),
     "replacements fail at once": (web(failed=steps(*range(1, 20), every=3)), 15, FAILING),
     "task restarts without a pause": (LOOP, 11, RESTARTING),
     "counter expires between restarts": (CALM | counter([(1, 1), *GONE, (None, 2)] * 9), 22, RESTARTING),
@@ -162,6 +203,13 @@ HARMLESS = {
     "batch job that retries its last allocation": CALM
     | submitted("batch", running=steps(9, 1), complete=steps(0, 8), failed=steps(0, 0, 1)),
     "disconnected client after a repaired failure": web(failed=steps(1)) | begun(WEB_WAITS, 20),
+    "disconnected allocations that are replaced": web(unknown=steps(3)),
+    "client that reconnects soon": web(running=steps(0, 3, every=9), unknown=steps(3, 0, every=9)),
+    "stopped job with unknown allocations": web(running=steps(0), unknown=steps(3)) | stopped("web", START),
+    "stopped job whose counts are wrong": web(queued=steps(3), starting=steps(9)) | stopped("web", START),
+    "canaries of an old job that fail": web(20, running=steps(6, 3), failed=steps(0, 3)),
+    "failure after scaling down": web(20, running=steps(1), complete=steps(3), failed=steps(0, 1)),
+    "update that fails and is reverted": web(20, running=steps(2, 1, 3), complete=steps(2), failed=steps(0, 3)),
     "summary that lacks a job once": without(RECORDED, "too-big") | interrupted(only(RECORDED, "summary.*crashes"), 9),
     "rolling update": web(
         queued=steps(*[1, 0] * 15),
@@ -185,12 +233,28 @@ HARMLESS = {
     "old series of a node": changed(CALM, ("available.*initializing", steps(1)), ("percent.*initializing", steps(99))),
     "mounted image": CALM | renamed(changed(only(CALM, "used_percent"), ("", steps(100))), "vda", "loop0"),
     "agent that is down": changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
+    "agent that is down, while one of that name runs in another region": in_west(CALM)
+    | changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
+    "cluster without telemetry": EXPORTER,
+    "cluster without jobs": changed(without(CALM, "job_summary"), ("job_status", steps(0)), start=0),
+    "cluster without clients": changed(without(CALM, '"c1"'), ("heartbeat_active|_clients", steps(0)), start=0),
+    "client that is no target": without(CALM, '"c1:4646"'),
 }
 
-STOPPED_AT_25 = {
-    'nomad_job_state{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="crashes",'
-    'state="stopped",condition="ok"}': [(None, 25), (1, LONG)]
-}
+COLLECTED = CALM | submitted("cron", 0, running=steps(0)) | ended(submitted("cron/periodic-1", failed=steps(1)), 20)
+"""A run fails, and Nomad collects it as garbage. The summary of its parent has only zeros."""
+
+TWO_RUN = changed(CALM, ("summary_running.*web", steps(2)), start=0)
+HALF_IS_LEFT = changed(
+    TWO_RUN,
+    ("summary_running.*web", steps(1)),
+    ("summary_complete.*web", steps(2)),
+    ("summary_failed.*web", steps(0, 2, 3)),
+    start=20,
+)
+"""An update stops one allocation of two, and the new version crashes."""
+
+FULL = changed(CALM, ("memory_available.*ready", steps(1000)), ("used_percent.*ready", steps(95)))
 
 COURSES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
@@ -201,10 +265,35 @@ COURSES = [
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
     case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
-    case("failed job that is stopped ends", CRASHED | STOPPED_AT_25, {24: FAILING, 31: {}}),
+    case("failed job that is stopped ends", CRASHED | stopped("crashes", 25), {24: FAILING, 31: {}}),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
     case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),
+    case("failed update leaves half", HALF_IS_LEFT, {30: {}, 31: FAILING, 100: FAILING}),
+    case("collected run is still a failure", COLLECTED, always(FAILING, 15)),
+    case("purge of its parent ends a collected run", ended(COLLECTED, 25, "cron"), {24: FAILING, 31: {}}),
+    case(
+        "good run ends a collected run",
+        COLLECTED | submitted("cron/periodic-2", 25, complete=steps(1)),
+        {24: FAILING, 31: {}},
+    ),
+    case(
+        "job that is purged and submitted again ends",
+        ended(CRASHED, 20, "crashes") | submitted("crashes", 22, running=steps(1)),
+        {19: FAILING, **always({}, 26)},
+    ),
+    case("one kill counts for an hour", CALM | counter(ONCE, "oom_killed"), {4: {}, 5: KILLED, 64: KILLED, 72: {}}),
+    case("kills of a task are one alert", merged(counter(ONCE, "oom_killed", each) for each in "ab"), {10: KILLED}),
+    case(
+        "clients of one name in two regions are judged apart",
+        FULL | in_west(renamed(changed(FULL, ("uptime.*ready", steps(10**6))), '"eligible', '"ineligible')),
+        {15: dict.fromkeys(MEMORY | DISK, 2)},
+    ),
+    case(
+        "filtered telemetry is told on time, whatever happens",
+        with_new_leader(with_failed_scrape(without(CALM, "job_summary|_host_|total_ready"), 10), 5),
+        {14: {}, **always(dict.fromkeys(INCOMPLETE, 3), 15)},
+    ),
     case("stopped task ends", LOOP | counter([(None, 15), (1, 1), *GONE], "complete"), {19: RESTARTING, 20: {}}),
     case(
         "next run of a periodic job ends it",
@@ -258,10 +347,11 @@ def test_queued_job_names_what_is_lacking(series, beginning, tmp_path):
 
 def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
     slow = submitted("slow", starting=steps(1))
-    restarting = counter(steps(*range(2, 80, 3)), allocation="other")
-    faults = TOO_BIG | CRASHED | web(lost=steps(1, 2, every=40)) | slow | restarting
+    restarting = counter(steps(*range(2, 80, 3)), allocation="other") | counter(ONCE, "oom_killed")
+    cut_off = submitted("edge", unknown=steps(1))
+    faults = TOO_BIG | CRASHED | web(lost=steps(1, 2, every=40)) | slow | restarting | cut_off
     series = renamed(faults, 'exported_job="', "exported_job=\"-it's-")
-    names = {name for firing in (QUEUED, PENDING, FAILING, LOST, RESTARTING) for name, _ in firing}
+    names = {name for firing in (QUEUED, PENDING, FAILING, LOST, UNKNOWN, RESTARTING, KILLED) for name, _ in firing}
 
     alerts = firing_alerts(series, names, 46, tmp_path, WORKLOAD_RULES)
 
@@ -269,3 +359,66 @@ def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
     for labels, texts in alerts:
         command = re.search(r"`(nomad job .*?)`", texts["description"])[1]
         assert shlex.split(command) == ["nomad", "job", "status", "-namespace", "default", "--", labels["nomad_job"]]
+
+
+def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
+    counters = merged(
+        counter(steps(count), name, allocation)
+        for name in ("restart", "oom_killed")
+        for allocation, count in (("less-", 4), ("worst-", 5))
+    )
+    series = renamed(counters, '"web', r'"c++(\"/periodic-1')
+
+    alerts = firing_alerts(series, ["NomadTaskRestarting", "NomadTaskOutOfMemory"], 12, tmp_path, WORKLOAD_RULES)
+
+    [restarting, killed] = [texts for _, texts in alerts]
+    for texts in (restarting, killed):
+        assert re.search(r", then `nomad alloc status -namespace default worst-[-\w]+`\.$", texts["description"])
+    assert killed["summary"].endswith("Kills so far: at least 9.")
+
+
+def unlabelled(series):
+    """Return the telemetry among the series as a scrape job without the documented labels stores it."""
+    telemetry = renamed(only(series, 'job="agents"'), 'job="agents"', 'job="own"')
+    return {re.sub(r',(agent|nomad_cluster|nomad_region)="\w+"', "", key): each for key, each in telemetry.items()}
+
+
+CLIENT = '"c1:4646"'
+ALL_SERIES = ["no_broker_series", "no_host_series", "no_job_summary"]
+NAMED_GAUGES = renamed(renamed(CALM, "nomad_nomad_", "nomad_vm_nomad_"), "nomad_client_", "nomad_vm_client_")
+COMBINED = renamed(without(CALM, 'instance="e1".*"c1"'), '"c1', '"s1') | polled("s1", "server,client", is_leader=True)
+
+CAUSES = {
+    "summary is filtered": (without(CALM, "job_summary"), ["no_job_summary"]),
+    "one status is filtered": (without(CALM, "summary_failed"), ["no_job_summary"]),
+    "job status is filtered": (without(CALM, "job_status"), ["no_job_summary"]),
+    "heartbeats are filtered": (without(CALM, "heartbeat"), ["no_job_summary"]),
+    "broker is filtered": (without(CALM, "broker"), ["no_broker_series"]),
+    "node metrics are off": (without(CALM, "_host_|uptime"), ["no_host_series"]),
+    "node metrics of a combined agent are off": (without(COMBINED, "_host_|uptime"), ["no_host_series"]),
+    "uptime is filtered": (without(CALM, "uptime"), ["no_host_series"]),
+    "memory is filtered": (without(CALM, "host_memory"), ["no_host_series"]),
+    "disks are filtered": (without(CALM, "host_disk"), ["no_host_series"]),
+    "everything is filtered": (without(CALM, "^nomad_(nomad|client)"), ALL_SERIES),
+    "gauges have the name of the node": (NAMED_GAUGES, ALL_SERIES),
+    "another region has the series": (without(CALM, "^nomad_(nomad|client)") | in_west(CALM), ALL_SERIES),
+    "no agent has the labels": (EXPORTER | unlabelled(CALM), ["no_labels"]),
+    "servers lack the labels": (EXPORTER | only(CALM, CLIENT) | unlabelled(without(CALM, CLIENT)), ["no_labels"]),
+    "clients lack the labels": (without(CALM, CLIENT) | unlabelled(only(CALM, CLIENT)), ["no_labels"]),
+    "only another region has the labels": (EXPORTER | unlabelled(CALM) | in_west(CALM), ["no_labels"]),
+    "second scrape job": (CALM | unlabelled(CALM), []),
+    "second scrape job of another region": (EXPORTER | in_west(CALM | unlabelled(CALM)), []),
+    "scrape job of a cluster that is not monitored": (CALM | in_west(unlabelled(CALM)), []),
+}
+"""Series without labels would count for all tests of a run, so each of these tests has a run of its own."""
+
+
+@pytest.mark.parametrize("name", share(CAUSES))
+def test_incomplete_telemetry_is_one_alert_for_each_cause(name, tmp_path):
+    series, causes = CAUSES[name]
+
+    alerts = firing_alerts(series, ["NomadTelemetryIncomplete"], 16, tmp_path, WORKLOAD_RULES)
+
+    assert sorted((labels["nomad_region"], labels["cause"]) for labels, _ in alerts) == [
+        ("global", each) for each in causes
+    ]

@@ -10,8 +10,8 @@ from tests.support.recordings import FOLDER
 
 METRIC = re.compile(r"\bnomad_(?:nomad|client)_\w+[a-z]\b")
 
-NOT_RECORDED = {"nomad_client_allocs_complete", "nomad_client_allocs_memory_usage"}
-"""On the recorded client, no task had just ended well, and none had a cgroup of its own."""
+NOT_RECORDED = {"nomad_client_allocs_complete", "nomad_client_allocs_memory_usage", "nomad_client_allocs_oom_killed"}
+"""On the recorded client, no task had just ended well or run out of memory, and none had a cgroup of its own."""
 
 
 def parse(text):

@@ -8,7 +8,9 @@ from tools.rules import Rule, load_alerts
 
 def alerts() -> str:
     """Return a table of the alerts: how soon each one fires, and when it ends."""
-    return format_table(("Alert", "Severity", "Fires after", "Resolves after"), map(_row, load_alerts()))
+    # An alert may have a rule for each of its causes, with the same times.
+    rows = dict.fromkeys(map(_row, load_alerts()))
+    return format_table(("Alert", "Severity", "Fires after", "Resolves after"), rows)
 
 
 def _row(alert: Rule) -> tuple[str, ...]:

@@ -428,7 +428,7 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
-            or last_over_time(nomad_agent_info[3m])
+            or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="jobs"}[3m])
           )
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
@@ -452,7 +452,7 @@ groups:
             or last_over_time(nomad_cluster_jobs{condition="unknown"}[3m]) > 0
               unless on (job, instance, nomad_cluster, nomad_region)
                 last_over_time(nomad_cluster_jobs_capability{capability="read-job-scaling"}[3m]) == 0
-            or last_over_time(nomad_agent_info[3m])
+            or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
           )
         for: 15m
