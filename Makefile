@@ -163,7 +163,7 @@ simulate: $(INSTALLED)
 drill-systemd:
 	tests/drills/systemd.sh
 
-# What polls, scrapes and probes cost; needs an idle machine with two cores, wrk and nginx. Options in ARGS.
+# What polls, scrapes, probes and rules cost; needs an idle machine with two cores, wrk, nginx and Prometheus. Options in ARGS.
 bench: $(INSTALLED)
 	$(BIN)/python -m tools.bench $(ARGS)
 

@@ -5,6 +5,7 @@ import re
 from functools import cache
 
 from prometheus_client.parser import text_string_to_metric_families
+from prometheus_client.samples import Sample
 
 from tests.support.recordings import FOLDER
 
@@ -14,7 +15,7 @@ NOT_RECORDED = {"nomad_client_allocs_complete", "nomad_client_allocs_memory_usag
 """On the recorded client, no task had just ended well or run out of memory, and none had a cgroup of its own."""
 
 
-def parse(text):
+def parse(text: str) -> list[Sample]:
     return [sample for family in text_string_to_metric_families(text) for sample in family.samples]
 
 

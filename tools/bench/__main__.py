@@ -1,6 +1,6 @@
 """Measure the exporter beside other programs, in turn, and print the medians with their spread, as Markdown.
 
-Run it on an idle machine with two cores or more. What needs wrk or nginx is left out if they are not installed.
+Run it on an idle machine with two cores or more. What needs wrk, nginx or Prometheus is left out without them.
 """
 
 from __future__ import annotations
@@ -13,15 +13,17 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
+from itertools import product
 from pathlib import Path
 from statistics import median
 
 import trustme
 
-from tools.bench import fleet, job_cost, serving
+from tools.bench import fleet, job_cost, rule_cost, rule_series, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
+from tools.rules import load_rules
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
@@ -31,6 +33,8 @@ TLS_CLIENTS = 1000
 
 PAGE_SECONDS = 3.0
 """How long each page is requested."""
+
+RULE_FILES = "*.rules.yml"
 
 MARK = "written by make bench. -->\n"
 """The end of what precedes the tables of a page."""
@@ -112,6 +116,28 @@ def measure_job_probes(sizes: Sequence[int], repeats: int) -> Table:
     return repeat({str(load): partial(job_cost.measure_probes, SERVER, load) for load in loads}, repeats)
 
 
+def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
+    """Measure the rules about a fleet, without and with its telemetry, and those in the folder ``other``, if given."""
+    rule_sets = {"": load_rules()}
+    if other:
+        rule_sets[", other rules"] = load_rules(sorted(other.glob(RULE_FILES)))
+    prefixes = rule_cost.metric_prefixes([rule for rules in rule_sets.values() for rule in rules])
+    exported = rule_series.scrape_exporter(SERVER, CLIENT, size)
+    fleets = {
+        f"{size:,} clients": exported,
+        f"{size:,} clients with telemetry": [*exported, *rule_series.make_telemetry(exported, prefixes)],
+    }
+    table: dict[str, Sequence[Figures]] = {}
+    for (name, scraped), (suffix, rules) in product(fleets.items(), rule_sets.items()):
+        with rule_cost.running() as prometheus:
+            rule_cost.fill(prometheus, scraped, rules)
+            reference_seconds = rule_cost.measure_reference(prometheus)
+            rule_cost.start_evaluating(prometheus, rules)
+            measure = partial(rule_cost.measure_evaluations, prometheus, reference_seconds)
+            table |= repeat({name + suffix: measure}, repeats)
+    return table
+
+
 def _certificates(folder: Path) -> tuple[Path, Path]:
     """Write a CA, and a certificate with its key for all agents; return the files."""
     made, files = trustme.CA(), (folder / "ca.pem", folder / "agent.pem")
@@ -182,6 +208,12 @@ def _build(text: str) -> Path:
     return Path(text)
 
 
+def _rules_folder(text: str) -> Path:
+    if not any(Path(text).glob(RULE_FILES)):
+        raise argparse.ArgumentTypeError(f"must be a folder that contains {RULE_FILES} (got {text})")
+    return Path(text)
+
+
 def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
@@ -193,6 +225,27 @@ def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return tables
 
 
+def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    return {
+        "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
+        "Probes with jobs": measure_job_probes(arguments.jobs, arguments.repeats),
+    }
+
+
+def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    if not _has("prometheus"):
+        return {}
+    return {"Rules": measure_rules(arguments.rule_clients, arguments.repeats, arguments.other_rules)}
+
+
+def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    if arguments.only_jobs:
+        return _measure_job_tables(arguments)
+    if arguments.only_rules:
+        return _measure_rule_tables(arguments)
+    return _measure_agent_tables(arguments) | _measure_job_tables(arguments) | _measure_rule_tables(arguments)
+
+
 def main() -> None:
     """Measure what the arguments select, and print the tables."""
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
@@ -200,14 +253,16 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
-    parser.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
+    parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
+    only = parser.add_mutually_exclusive_group()
+    only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
+    only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")
     parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
+    parser.add_argument("--other-rules", type=_rules_folder, help=f"folder with other rule files, named {RULE_FILES}")
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
-    tables = {} if arguments.only_jobs else _measure_agent_tables(arguments)
-    tables["Jobs"] = measure_jobs(arguments.jobs, arguments.repeats)
-    tables["Probes with jobs"] = measure_job_probes(arguments.jobs, arguments.repeats)
+    tables = _measure_tables(arguments)
     texts = [to_markdown(title, table) for title, table in tables.items()]
     print("\n\n".join(texts))
     if arguments.write:

@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from tests.support.exporter import Exporter, running
 from tools.bench.fleet import on_core
 from tools.bench.jobs_server import JobsServer
-from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, percentile, probing
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds, percentile, probing
 
 CHANGES_PER_SECOND = 10
 
@@ -176,13 +176,9 @@ class _Cost:
 
 def _usage(setup: Setup) -> _Usage:
     pid = setup.exporter.process.pid
-    # This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms, or lack the ended threads.
-    cpu_clock = (~pid << 3) | 2
     peak = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
     assert peak
-    return _Usage(
-        cpu_seconds=time.clock_gettime(cpu_clock), sent_bytes=setup.server.sent_bytes, peak_bytes=int(peak[1]) * 1024
-    )
+    return _Usage(cpu_seconds=cpu_seconds(pid), sent_bytes=setup.server.sent_bytes, peak_bytes=int(peak[1]) * 1024)
 
 
 def _figures(cost: _Cost, reference: _Cost) -> Figures:

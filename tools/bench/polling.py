@@ -131,6 +131,12 @@ def _values(page: bytes, family: str) -> Sequence[float]:
     return [float(value) for value in found]
 
 
+def cpu_seconds(pid: int) -> float:
+    """Return the CPU time that a process has used so far."""
+    # This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms, or lack the ended threads.
+    return time.clock_gettime((~pid << 3) | 2)
+
+
 def percentile(values: Sequence[float], share: float) -> float:
     """Return the value below which ``share`` of the values lie."""
     return sorted(values)[int(len(values) * share)]

@@ -28,6 +28,9 @@ FIRST_INDEX = 2_000_000
 ALLOCATION_UPDATES_PER_SECOND = 100
 """How fast the index of the list moves. In Nomad, each update of an allocation moves it, although no node changes."""
 
+_EMPTY_LISTS = ("/v1/jobs", "/v1/deployments", "/v1/evaluations")
+"""The region has no jobs."""
+
 
 class Region(Server):
     """The seed. It has ``size`` nodes, which listen on ``port``. Every ``CHURN_SECONDS``, it replaces ``churn`` nodes.
@@ -57,6 +60,8 @@ class Region(Server):
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``."""
         path, _, query = target.partition("?")
+        if path in _EMPTY_LISTS:
+            return format_response(b"[]", {"X-Nomad-Index": "1"})
         if path != "/v1/nodes":
             return format_response(self._bodies[target], {})
         response = self._list_nodes(dict(parse_qsl(query)), accepts_gzip)

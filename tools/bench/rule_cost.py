@@ -1,0 +1,191 @@
+"""What one evaluation of all rules costs a real Prometheus, beside one plain query over the same clients."""
+
+from __future__ import annotations
+
+import json
+import re
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import requests
+
+from tests.support.waiting import eventually
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds
+from tools.bench.remote_write import HEADERS, Series, encode_request
+from tools.rules import Rule
+
+HISTORY_SECONDS = 3600 - 15
+"""The age of the oldest samples. Prometheus refuses a sample that is an hour older than its newest one."""
+
+FUTURE_SECONDS = 900
+"""How far ahead the samples are written, so that Prometheus does nothing but evaluate rules while it is measured."""
+
+EVALUATIONS = 3
+"""The evaluations of one measurement. A single one would include a garbage collection only by chance."""
+
+REFERENCE = "count(last_over_time(nomad_agent_live[3m]))"
+"""A query that reads one series of each agent."""
+
+REFERENCE_QUERIES = 50
+
+_SERIES_PER_REQUEST = 2000
+_LOG_POLL_SECONDS = 0.01
+
+_LAST_RULE = {"record": "bench:end", "expr": "vector(1)"}
+"""Its line in the query log marks the end of an evaluation."""
+
+
+@dataclass(frozen=True)
+class Prometheus:
+    """A Prometheus that scrapes nothing, and has its files in ``folder``."""
+
+    process: subprocess.Popen[bytes]
+    url: str
+    folder: Path
+
+    def get(self, path: str, **parameters: str | int) -> Any:
+        """Return the data of a successful response of its API."""
+        response = requests.get(f"{self.url}/api/v1/{path}", params=parameters, timeout=MAX_READY_SECONDS)
+        if not response.ok:
+            raise RuntimeError(f"Prometheus refused {parameters}: {response.text}")
+        return response.json()["data"]
+
+    def write(self, all_series: Sequence[Series], begin: int, end: int) -> None:
+        """Store a sample of each series every ``INTERVAL`` between two Unix times, of which ``end`` is included."""
+        times = range(begin, end + 1, int(INTERVAL))
+        for start in range(0, len(all_series), _SERIES_PER_REQUEST):
+            body = encode_request(all_series[start : start + _SERIES_PER_REQUEST], times)
+            response = requests.post(f"{self.url}/api/v1/write", body, headers=HEADERS, timeout=MAX_READY_SECONDS)
+            if not response.ok:
+                raise RuntimeError(f"Prometheus refused samples: {response.text}")
+
+
+def metric_prefixes(rules: Sequence[Rule]) -> tuple[str, ...]:
+    """Return the start of the name of each scraped metric that the rules or the reference can read."""
+    expressions = " ".join([REFERENCE, *(rule["expr"] for rule in rules)])
+    label_lists = r"\b(by|without|on|ignoring|group_left|group_right) *\([^)]*\)"
+    return tuple(set(re.findall(r"\b(?:nomad_\w+_\w*|up\b)", re.sub(label_lists, "", expressions))))
+
+
+@contextmanager
+def running() -> Iterator[Prometheus]:
+    """Run an empty Prometheus without rules within the block."""
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        address = f"127.0.0.1:{unused.getsockname()[1]}"
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        config = {
+            # Evaluations follow each other without a pause.
+            "global": {"evaluation_interval": "1s", "query_log_file": "queries.log"},
+            "rule_files": ["*.rules.yml"],
+        }
+        (folder / "prometheus.yml").write_text(json.dumps(config))
+        command = [
+            "prometheus",
+            "--config.file=prometheus.yml",
+            "--storage.tsdb.path=data",
+            f"--web.listen-address={address}",
+            "--web.enable-remote-write-receiver",
+            "--log.level=error",
+        ]
+        with subprocess.Popen(command, cwd=folder) as process:
+            try:
+                prometheus = Prometheus(process, f"http://{address}", folder)
+                eventually(lambda: _is_ready(prometheus))
+                yield prometheus
+            finally:
+                process.kill()
+
+
+def _is_ready(prometheus: Prometheus) -> bool:
+    try:
+        return requests.get(f"{prometheus.url}/-/ready", timeout=MAX_READY_SECONDS).ok
+    except requests.ConnectionError:
+        return False
+
+
+def fill(prometheus: Prometheus, scraped: Sequence[Series], rules: Sequence[Rule]) -> None:
+    """Store the series that the rules read, scraped and recorded ones, as if Prometheus had run for an hour."""
+    prefixes = metric_prefixes(rules)
+    used = [series for series in scraped if series.labels["__name__"].startswith(prefixes)]
+    now = int(time.time())
+    prometheus.write(used, now - HISTORY_SECONDS, now)
+    for rule in rules:
+        if "record" in rule:
+            prometheus.write(_results(prometheus, rule, now), now - HISTORY_SECONDS, now)
+    prometheus.write(used, now + int(INTERVAL), now + FUTURE_SECONDS)
+
+
+def _results(prometheus: Prometheus, rule: Rule, at: int) -> list[Series]:
+    """Return the series that a recording rule would record at a Unix time."""
+    rows = prometheus.get("query", query=rule["expr"], time=at)["result"]
+    added = {**rule.get("labels", {}), "__name__": rule["record"]}
+    return [Series({**row["metric"], **added}, float(row["value"][1])) for row in rows]
+
+
+def measure_reference(prometheus: Prometheus) -> float:
+    """Return the CPU seconds of one ``REFERENCE``. Prometheus must not evaluate rules yet."""
+    before = cpu_seconds(prometheus.process.pid)
+    for _ in range(REFERENCE_QUERIES):
+        prometheus.get("query", query=REFERENCE)
+    return (cpu_seconds(prometheus.process.pid) - before) / REFERENCE_QUERIES
+
+
+def start_evaluating(prometheus: Prometheus, rules: Sequence[Rule]) -> None:
+    """Load the rules as one group, so that each evaluation of all of them has a beginning and an end."""
+    group = {"name": "all", "rules": [*rules, _LAST_RULE]}
+    (prometheus.folder / "all.rules.yml").write_text(json.dumps({"groups": [group]}))
+    prometheus.process.send_signal(signal.SIGHUP)
+
+
+def measure_evaluations(prometheus: Prometheus, reference_seconds: float) -> Figures:
+    """Return the mean cost of the next ``EVALUATIONS`` whole evaluations."""
+    evaluations = _follow_evaluations(prometheus.folder / "queries.log")
+    next(evaluations)  # This one has already begun.
+    before = cpu_seconds(prometheus.process.pid)
+    samples = sum(next(evaluations) for _ in range(EVALUATIONS))
+    seconds = (cpu_seconds(prometheus.process.pid) - before) / EVALUATIONS
+    _check_rules(prometheus)
+    return {
+        "CPU s": seconds,
+        "of one query": seconds / reference_seconds,
+        "samples read": samples / EVALUATIONS,
+    }
+
+
+def _follow_evaluations(query_log: Path) -> Iterator[int]:
+    """Yield the number of samples that the rules have read, each time an evaluation ends."""
+    deadline = time.monotonic() + MAX_READY_SECONDS
+    samples = 0
+    line = ""
+    with query_log.open() as file:
+        file.read()
+        while time.monotonic() < deadline:
+            line += file.readline()
+            if not line.endswith("\n"):
+                time.sleep(_LOG_POLL_SECONDS)
+                continue
+            samples += sum(map(int, re.findall(r'"totalQueryableSamples":(\d+)', line)))
+            if f'"query":"{_LAST_RULE["expr"]}"' in line:
+                yield samples
+                samples = 0
+            line = ""
+    raise RuntimeError(f"Prometheus has not evaluated the rules {EVALUATIONS} times in {MAX_READY_SECONDS:g} s")
+
+
+def _check_rules(prometheus: Prometheus) -> None:
+    """Raise an error if a rule fails or the scraped series have ended, either of which would make the cost look low."""
+    (group,) = prometheus.get("rules")["groups"]
+    errors = {rule["name"]: rule.get("lastError") for rule in group["rules"] if rule["health"] != "ok"}
+    if errors:
+        raise RuntimeError(f"rules have failed: {errors}")
+    if not prometheus.get("query", query=f"count_over_time(nomad_exporter_build_info[{INTERVAL:g}s])")["result"]:
+        raise RuntimeError(f"the measurement must end within {FUTURE_SECONDS} s; lower --repeats")
