@@ -8,7 +8,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import Node
+from nomad_exporter.regions.nodes.node import Driver, Node
 from nomad_exporter.regions.nodes.source import NODES
 from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
 from tests.support.recordings import read_nodes
@@ -56,3 +56,24 @@ def test_what_was_not_reported_is_absent() -> None:
         "nomad_node_info",
     ]
     assert 'condition="unknown"' in lines(page, "nomad_node_condition")[0]
+
+
+def test_each_node_has_one_condition_with_its_pool_and_class():
+    reclaimed = Node("1", "spot-1", pool="spot", node_class='a"b', status="down", eligible=True, modify_index=5)
+    successor = Node("2", "spot-2", pool="spot", node_class='a"b', status="ready", eligible=True, create_index=6)
+
+    assert lines(page_with(Nodes((reclaimed, successor))), "nomad_node_condition") == [
+        r'nomad_node_condition{agent="spot-1",condition="replaced",node_pool="spot",node_class="a\"b"} 1',
+        r'nomad_node_condition{agent="spot-2",condition="ready",node_pool="spot",node_class="a\"b"} 1',
+    ]
+
+
+def test_drivers_are_exported_only_for_nodes_that_send_heartbeats():
+    drivers = (Driver("docker", is_healthy=False), Driver("exec", is_healthy=True))
+    ready = Node("1", "c1", status="ready", eligible=True, drivers=drivers)
+    down = Node("2", "c2", status="down", eligible=True, drivers=drivers)
+
+    assert lines(page_with(Nodes((ready, down))), "nomad_node_driver_healthy") == [
+        'nomad_node_driver_healthy{agent="c1",driver="docker"} 0',
+        'nomad_node_driver_healthy{agent="c1",driver="exec"} 1',
+    ]
