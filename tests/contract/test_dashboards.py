@@ -21,7 +21,7 @@ from tools.dashboards.board import render
 from tools.dashboards.fleet import BY_URGENCY
 from tools.dashboards.generate import files
 from tools.dashboards.queries import select
-from tools.dashboards.states import Color
+from tools.dashboards.states import NODE_CONDITIONS, Color
 
 MAX_CONFIG_MAP = 256 * 1024
 """kubectl apply keeps a copy of an object in an annotation, which has this limit."""
@@ -217,27 +217,33 @@ def test_state_is_that_of_the_exporter_that_knows_most(states: tuple[str, str], 
 
 
 @pytest.mark.parametrize(
-    ("status", "eligible", "draining", "is_listed"),
+    ("conditions", "shown"),
     [
-        ("ready", 1, 0, False),
-        ("down", 1, 0, True),
-        ("disconnected", 1, 0, True),
-        ("ready", 0, 0, True),
-        ("ready", 0, 1, True),
+        *(((name,), None) for name in ("ready", "replaced", "drained")),
+        *(((name,), name) for name in ("lost", "disconnected", "ineligible", "draining", "initializing", "unknown")),
+        (("lost", "replaced"), None),
     ],
 )
-def test_nodes_without_placements_are_listed(
-    status: str, eligible: int, draining: int, is_listed: bool, tmp_path: Path
-) -> None:
+def test_nodes_without_placements_are_listed(conditions, shown, tmp_path):
     node = 'agent="c1", nomad_cluster="a"'
     series = {
-        f'nomad_node_status{{{node}, status="{status}"}}': 1,
-        f"nomad_node_eligible{{{node}}}": eligible,
-        f"nomad_node_draining{{{node}}}": draining,
+        f'nomad_node_condition{{{node}, instance="{number}", condition="{name}"}}': 1
+        for number, name in enumerate(conditions)
     }
-    results = {f'{{{node}, status="{status}"}}': 1} if is_listed else {}
+    results = {f"{{{node}}}": list(NODE_CONDITIONS).index(shown)} if shown else {}
 
     assert has_results("Nomad / Cluster / Nodes out of service / A", series, results, tmp_path)
+
+
+@pytest.mark.parametrize(("condition", "number"), [("lost", 1), ("disconnected", 1), ("replaced", 0), ("drained", 0)])
+def test_fleet_counts_only_the_nodes_that_are_missed(condition, number, tmp_path):
+    region = 'nomad_cluster="a", nomad_region="global"'
+    series = {
+        f'nomad_node_condition{{{region}, agent="c1", condition="{condition}"}}': 1,
+        f'nomad_cluster_nodes{{{region}, status="down", eligible="true"}}': 1,
+    }
+
+    assert has_results("Nomad / Fleet / Clusters, the worst first / F", series, {f"{{{region}}}": number}, tmp_path)
 
 
 def test_queries_use_only_what_nomad_exports():

@@ -29,7 +29,7 @@ INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 
 EMPTY = {
     "Nomad / Exporter / Values left out / B": "no answer exceeds a limit of the exporter",
-    **{f"Nomad / Cluster / Nodes out of service / {letter}": "no client is down for long" for letter in "ABC"},
+    "Nomad / Cluster / Nodes out of service / A": "no client is down for long",
 }
 """Queries that may have no result, with the reason."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
+from nomad_exporter.verdicts.nodes.conditions import NodeCondition
 from tools.dashboards.board import Board, Row
 from tools.dashboards.panels import NONE_IS_GOOD, Column, matrix, stat, table, timeline, timeseries
 from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, OF_SERVERS
@@ -29,21 +30,16 @@ from tools.dashboards.states import (
     AGENT_STATES,
     CLUSTER_STATES,
     MEMBER_STATES,
-    YES_NO,
+    NODE_CONDITIONS,
     Color,
-    State,
     current_state,
     worst_agent_state,
 )
 
-OUT_OF_SERVICE = f"""and on ({AGENT}) (
-  nomad_node_status{{status=~"down|disconnected"}} == 1
-  or nomad_node_eligible == 0
-  or nomad_node_draining == 1
-)"""
-"""Limits series to nodes on which Nomad places nothing."""
+NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, label="condition")
 
-DRAINING = {"no": State("No", Color.PLAIN), "yes": State("Yes", Color.NOTICE)}
+OUT_OF_SERVICE = f"({NODE_CONDITION}) > {list(NODE_CONDITIONS).index(NodeCondition.DRAINED)}"
+"""The condition of each node that is not ready, and has neither been replaced nor stopped after a drain."""
 
 NOW = Row(
     "",
@@ -103,15 +99,11 @@ NOW = Row(
         not_ready_table(width=12),
         table(
             "Nodes out of service",
-            "Clients as the servers see them. A node that is down but eligible was not drained before.",
-            {"nomad_cluster": "Cluster", "agent": "Node", "status": "Status"},
-            [
-                Column("", f"max by ({AGENT}, status) (nomad_node_status == 1)\n{OUT_OF_SERVICE}"),
-                Column("Eligible", f"1 - max by ({AGENT}) (nomad_node_eligible)\n{OUT_OF_SERVICE}", states=YES_NO),
-                Column("Draining", f"max by ({AGENT}) (nomad_node_draining)\n{OUT_OF_SERVICE}", states=DRAINING),
-            ],
-            sort="Eligible",
-            no_data="No node is reported as down, ineligible or draining",
+            "Clients as the servers see them. A lost node is down, and was neither drained nor replaced.",
+            {"nomad_cluster": "Cluster", "agent": "Node"},
+            [Column("Condition", OUT_OF_SERVICE, states=NODE_CONDITIONS)],
+            sort="Condition",
+            no_data="No node is reported as lost, disconnected, ineligible or draining",
             width=12,
         ),
         table(

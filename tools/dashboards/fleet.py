@@ -77,12 +77,18 @@ NOW = Row(
     ],
 )
 
+NODES_DOWN = f"""min by ({CLUSTER}) (
+  count by (job, instance, {CLUSTER}) (nomad_node_condition{{condition=~"lost|disconnected"}})
+  or 0 * count by (job, instance, {CLUSTER}) (nomad_cluster_nodes)
+)"""
+"""The number of lost and disconnected nodes by the best evidence. It is 0 only if the nodes are known."""
+
 CLUSTERS = Row(
     "Clusters",
     [
         table(
             "Clusters, the worst first",
-            "The name of a cluster links to its dashboard and its jobs. Nodes that were drained do not count as down.",
+            "The name of a cluster links to its dashboard and its jobs. Drained and replaced nodes do not count.",
             {"nomad_cluster": "Cluster", "nomad_region": "Region", "agent": "Leader"},
             [
                 Column("State", current_state("nomad_cluster_state", BY_URGENCY, CLUSTER), states=BY_URGENCY),
@@ -90,11 +96,7 @@ CLUSTERS = Row(
                 Column("Failure tolerance", f"min by ({CLUSTER}) (nomad_cluster_failure_tolerance)", steps=TOLERANCE),
                 Column("Servers not ready", agents_not_ready("servers"), steps=NONE_IS_GOOD),
                 Column("Clients not ready", agents_not_ready("clients"), steps=NONE_IS_GOOD),
-                Column(
-                    "Nodes down",
-                    f'max by ({CLUSTER}) (nomad_cluster_nodes{{status="down", eligible="true"}})',
-                    steps=NONE_IS_GOOD,
-                ),
+                Column("Nodes down", NODES_DOWN, steps=NONE_IS_GOOD),
             ],
             sort="State",
             links={

@@ -12,6 +12,7 @@ from enum import StrEnum
 
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
 from nomad_exporter.verdicts.cluster import ClusterStatus
+from nomad_exporter.verdicts.nodes.conditions import NodeCondition
 
 
 class Color(StrEnum):
@@ -74,6 +75,18 @@ AGENT_STATES: States = {
     "ready": State("Ready", Color.GOOD),
     "not_ready": State("Not ready", Color.WARNING),
     "not_live": State("Not live", Color.BAD),
+}
+
+NODE_CONDITIONS: States = {
+    NodeCondition.READY: State("Ready", Color.GOOD),
+    NodeCondition.REPLACED: State("Replaced", Color.PLAIN),
+    NodeCondition.DRAINED: State("Drained", Color.PLAIN),
+    NodeCondition.INITIALIZING: State("Initializing", Color.NOTICE),
+    NodeCondition.DRAINING: State("Draining", Color.NOTICE),
+    NodeCondition.INELIGIBLE: State("Ineligible", Color.NOTICE),
+    NodeCondition.UNKNOWN: State("Unknown", Color.UNKNOWN),
+    NodeCondition.DISCONNECTED: State("Disconnected", Color.WARNING),
+    NodeCondition.LOST: State("Lost", Color.BAD),
 }
 
 YES_NO: States = {"yes": State("Yes", Color.GOOD), "no": State("No", Color.WARNING)}
