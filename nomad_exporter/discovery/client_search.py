@@ -175,7 +175,7 @@ def _nodes_that_need_details(clients: Clients) -> list[Node]:
     """Return the selected nodes whose address must be looked up, and then the nodes that were lost most recently."""
     selected = [node for node in clients.nodes if node.id in clients.selected]
     without_address = [node for node in selected if node.id in clients.needs_address_lookup and node.status != DOWN]
-    lost = [node for node in selected if node.is_lost]
+    lost = [node for node in selected if node.is_down_without_drain]
     lost.sort(key=lambda node: node.modify_index, reverse=True)
     return without_address + lost[:MAX_LOST_NODES]
 

@@ -111,7 +111,7 @@ def _successors_by_name(oldest_first: Sequence[Node], separate_machines: Contain
 def _is_recently_lost_node(node: Node, clients: Clients, now: float) -> bool:
     """Return whether a node went down without being drained, less than ``LOST_SECONDS`` ago."""
     details = clients.details.get(node)
-    return node.is_lost and details is not None and now - details.status_updated < LOST_SECONDS
+    return node.is_down_without_drain and details is not None and now - details.status_updated < LOST_SECONDS
 
 
 def kept_without_report(before: Roster, inventory: Inventory, presence: Presence) -> Iterator[DiscoveredAgent]:

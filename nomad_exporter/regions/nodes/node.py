@@ -70,6 +70,6 @@ class Node:
         return self.last_drain is not None and self.last_drain.is_complete
 
     @property
-    def is_lost(self) -> bool:
-        """Whether the node went down without being drained first."""
+    def is_down_without_drain(self) -> bool:
+        """Whether the node is down and was not drained. It is lost, unless another node has replaced it."""
         return self.status == DOWN and not self.is_drained

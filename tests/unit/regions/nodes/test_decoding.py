@@ -35,13 +35,13 @@ def decode(**fields):
 def test_ineligible_node_is_lost_unless_its_last_drain_is_complete(fields, is_lost):
     node, invalid_fields = decode(**fields)
 
-    assert (node.is_lost, invalid_fields) == (is_lost, ())
+    assert (node.is_down_without_drain, invalid_fields) == (is_lost, ())
 
 
 def test_invalid_last_drain_proves_no_drain():
     node, invalid_fields = decode(LastDrain="complete")
 
-    assert (node.is_lost, invalid_fields) == (True, ("[].LastDrain",))
+    assert (node.is_down_without_drain, invalid_fields) == (True, ("[].LastDrain",))
 
 
 def test_only_detected_drivers_count():
