@@ -474,17 +474,23 @@ groups:
             `use_node_name` must not be combined with `disable_hostname`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'
 
-      # Series without the labels name no region, so this fires for each region whose servers or clients have no series with
+      # Series without the labels name no region, so this fires for each region whose servers or clients are no targets with
       # the labels. Nomad's own label `host` tells whether a second scrape job only duplicates agents that have the labels.
       - alert: NomadTelemetryIncomplete
         expr: |
           group by (nomad_cluster, nomad_region) (
+            # The servers.
             last_over_time(nomad_agent_info{role=~"server.*"}[3m])
-              unless on (nomad_cluster, nomad_region) nomad_nomad_heartbeat_active{agent!=""}
-              and on () (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!=""})
+              unless on (nomad_cluster, nomad_region)
+                (up{agent!=""} and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~"server.*"}[3m]))
+              and on ()
+                (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!=""})
+            # The clients.
             or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
-              unless on (nomad_cluster, nomad_region) nomad_client_uptime{agent!=""}
-              and on () (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!=""})
+              unless on (nomad_cluster, nomad_region)
+                (up{agent!=""} unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role="server"}[3m]))
+              and on ()
+                (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!=""})
           )
         for: 15m
         labels:
@@ -492,10 +498,10 @@ groups:
           cause: no_labels
         annotations:
           summary: >-
-            Prometheus scrapes Nomad's telemetry without the label agent, and has none with that label from the servers or the
-            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            The servers or the clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not scraped with the labels
+            that the rules need, and some of Nomad's telemetry arrives without these labels.
           description: >-
-            The alerts of nomad-workloads.rules.yml ignore such series: those about allocations and evaluations need the
-            servers, and those about tasks, memory and disks need the clients. First look: the scrape job of Nomad's
-            telemetry, which must set the labels agent, nomad_cluster and nomad_region from the exporter's /sd.
+            The alerts about allocations and evaluations need the telemetry of the servers. The alerts about tasks, memory
+            and disks need the telemetry of the clients. First look: the scrape job of Nomad's telemetry, which must set the
+            labels agent, nomad_cluster and nomad_region from the exporter's /sd.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTelemetryIncomplete'

@@ -406,6 +406,14 @@ CAUSES = {
     "servers lack the labels": (EXPORTER | only(CALM, CLIENT) | unlabelled(without(CALM, CLIENT)), ["no_labels"]),
     "clients lack the labels": (without(CALM, CLIENT) | unlabelled(only(CALM, CLIENT)), ["no_labels"]),
     "only another region has the labels": (EXPORTER | unlabelled(CALM) | in_west(CALM), ["no_labels"]),
+    "filter beside a cluster that is not monitored": (
+        without(CALM, "^nomad_(nomad|client)") | in_west(unlabelled(CALM)),
+        ALL_SERIES,
+    ),
+    "second scrape job that works while the first fails": (
+        changed(without(CALM, "^nomad_(nomad|client)"), ("^up", steps(0)), start=0) | unlabelled(CALM),
+        [],
+    ),
     "second scrape job": (CALM | unlabelled(CALM), []),
     "second scrape job of another region": (EXPORTER | in_west(CALM | unlabelled(CALM)), []),
     "scrape job of a cluster that is not monitored": (CALM | in_west(unlabelled(CALM)), []),
