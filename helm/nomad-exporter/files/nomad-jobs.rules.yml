@@ -317,7 +317,7 @@ groups:
             If the canaries work: `nomad job promote -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
 
-      # The alert lasts until a run succeeds.
+      # The alert lasts until a run succeeds. The texts format times without toTime, which older versions of vmalert lack.
       - alert: NomadPeriodicJobFailed
         expr: |
           nomad:job_severity:info{severity="critical"}
@@ -334,9 +334,9 @@ groups:
             A run of the periodic job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has failed
             {{- with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="failure"})` $job | query }}
-            (launched at {{ (. | first | value | toTime).Format "2006-01-02 15:04 MST" }}){{ end }}.
+            (launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}){{ end }}.
             {{ with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="success"})` $job | query -}}
-            The last successful run was launched at {{ (. | first | value | toTime).Format "2006-01-02 15:04 MST" }}.
+            The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
             {{- else }}No successful run is known.{{ end }}
           description: >-
             First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
@@ -370,10 +370,10 @@ groups:
             The periodic job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has missed a launch
             {{- with printf `max(nomad_job_periodic_due_timestamp_seconds{%s})` $job | query }}
-            that was due at {{ (. | first | value | toTime).Format "2006-01-02 15:04 MST" }}{{ end }}
+            that was due at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}{{ end }}
             {{- if printf `nomad:job_problem:info{%s, state="run_hangs"}` $job | query }}, because an earlier run has not ended{{ end }}.
             {{ with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="success"})` $job | query -}}
-            The last successful run was launched at {{ (. | first | value | toTime).Format "2006-01-02 15:04 MST" }}.
+            The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
             {{- else }}No successful run is known.{{ end }}
           description: >-
             First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
