@@ -22,6 +22,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.limits import BURST_SECONDS
 from nomad_exporter.changes.log import CHECK_SECONDS, ChangeLog
+from nomad_exporter.changes.node_differences import KnownNodes
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
@@ -102,7 +103,11 @@ class Exporter:
         self._agents = Store(config.agents, render_agent)
         self._regions = RegionStore(render_listing)
         self._change_log = ChangeLog(
-            self._clock, self._next_fleet_state, request_check=self._hasten_verdicts, jobs=self._known_jobs
+            self._clock,
+            self._next_fleet_state,
+            request_check=self._hasten_verdicts,
+            jobs=self._known_jobs,
+            nodes=self._known_nodes,
         )
 
         self._tokens = Tokens(self._clock)
@@ -317,6 +322,9 @@ class Exporter:
 
     def _known_jobs(self, now: Instant) -> list[RegionJobs]:
         return self.site.jobs(now)
+
+    def _known_nodes(self, now: Instant) -> KnownNodes:
+        return self.site.nodes(now)
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)

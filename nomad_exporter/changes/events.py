@@ -1,6 +1,7 @@
 """Events: what happened to an agent or a cluster, as typed values.
 
-The log and the status page each derive their own text from an event. ``job_events.py`` has the events of jobs.
+The log and the status page each derive their own text from an event.
+``job_events.py`` has the events of jobs, and ``node_events.py`` those of nodes.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import NamedTuple
 from nomad_exporter.agents.events import Change
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.job_events import AnyJobEvent, JobChange
+from nomad_exporter.changes.node_events import NodeEvent
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.quorum.state import VoterHealth
@@ -88,7 +90,7 @@ class CombinedEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OmittedEvents:
-    """An agent, a cluster or the jobs of a region had more events of one kind than the log's rate limit allows."""
+    """An agent, a cluster or a region had more events of one kind than the log's rate limit allows."""
 
     subject: AgentKey
     """The agent. A cluster appears as an agent of the default cluster with a name like ``prod/east``."""
@@ -97,7 +99,10 @@ class OmittedEvents:
     count: int
 
 
-FleetEvent = PollEvent | VerdictEvent | ClusterEvent | CombinedEvent | OmittedEvents | AnyJobEvent
+LimitedEvent = AgentEvent | ClusterEvent | AnyJobEvent | NodeEvent
+"""An event to which the limits of the log apply."""
+
+FleetEvent = LimitedEvent | CombinedEvent | OmittedEvents
 """Any event that the log writes and the status page shows."""
 
 

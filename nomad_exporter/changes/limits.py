@@ -9,15 +9,17 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from nomad_exporter.base.text import shorten
-from nomad_exporter.changes.events import AgentEvent, ClusterEvent, CombinedEvent, OmittedEvents
+from nomad_exporter.changes.events import AgentEvent, ClusterEvent, CombinedEvent, LimitedEvent, OmittedEvents
 from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobChange, JobEvent
 from nomad_exporter.changes.lines import common_fields, event_name
+from nomad_exporter.changes.node_events import NodeEvent
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey, RegionKey
 
 MAX_LINES = 20
 """How many events of one kind are logged for one agent or cluster in ``WINDOW_SECONDS``. The rest are counted.
 
-An agent can send anything, such as a thousand new members in each answer. The jobs of a region share one limit.
+An agent can send anything, such as a thousand new members in each answer. The jobs of a region share one limit,
+and so do its nodes.
 """
 
 WINDOW_SECONDS = 60.0
@@ -54,7 +56,7 @@ class RateLimiter:
     def __init__(self) -> None:
         self._windows: dict[tuple[AgentKey, str], _Window] = {}
 
-    def admit(self, event: AgentEvent | ClusterEvent | AnyJobEvent, now: float) -> bool:
+    def admit(self, event: LimitedEvent, now: float) -> bool:
         """Count an event, and return whether it is within the limit."""
         window = self._windows.setdefault((_subject(event), event_name(event)), _Window(now))
         if window.admitted >= MAX_LINES:
@@ -74,10 +76,10 @@ class RateLimiter:
         return omissions
 
 
-def _subject(event: AgentEvent | ClusterEvent | AnyJobEvent) -> AgentKey:
+def _subject(event: LimitedEvent) -> AgentKey:
     if isinstance(event, ClusterEvent):
         return DEFAULT_CLUSTER, f"{event.name}/{event.region}"
-    if isinstance(event, AnyJobEvent):
+    if isinstance(event, AnyJobEvent | NodeEvent):
         return DEFAULT_CLUSTER, f"{event.region.cluster}/{event.region.name}"
     return event.agent
 
@@ -107,7 +109,7 @@ class BurstCombiner:
         """Whether a burst has not ended yet, so that ``expire`` must be called again."""
         return bool(self._bursts)
 
-    def admit(self, event: AgentEvent | ClusterEvent | AnyJobEvent, now: float) -> bool:
+    def admit(self, event: LimitedEvent, now: float) -> bool:
         """Return whether to log an event at once. If not, hold the event until its burst ends."""
         if not isinstance(event, AgentEvent):
             return True

@@ -13,12 +13,14 @@ from nomad_exporter.changes.events import (
     ClusterEvent,
     CombinedEvent,
     FleetEvent,
+    LimitedEvent,
     OmittedEvents,
     PollEvent,
     VerdictEvent,
 )
-from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobEvent
+from nomad_exporter.changes.job_events import CombinedJobEvent, JobEvent
 from nomad_exporter.changes.job_lines import JOB_LINES, job_fields
+from nomad_exporter.changes.node_events import NODE_LINES, NodeEvent, node_fields
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import Question
@@ -79,6 +81,8 @@ def line_kind(event: FleetEvent) -> LineKind:
             return EVENTS[Event.TRUNCATED]
         case JobEvent() | CombinedJobEvent():
             return JOB_LINES[event.change]
+        case NodeEvent():
+            return NODE_LINES[event.change]
 
 
 def _cluster_line_kind(event: ClusterEvent) -> LineKind:
@@ -88,7 +92,7 @@ def _cluster_line_kind(event: ClusterEvent) -> LineKind:
     return lines.entered
 
 
-def event_name(event: AgentEvent | ClusterEvent | AnyJobEvent) -> str:
+def event_name(event: LimitedEvent) -> str:
     """Return the field ``event`` of an event's log line."""
     match event:
         case PollEvent(change=change):
@@ -98,7 +102,7 @@ def event_name(event: AgentEvent | ClusterEvent | AnyJobEvent) -> str:
             return name
         case ClusterEvent():
             return CLUSTER_EVENT
-        case JobEvent() | CombinedJobEvent():
+        case JobEvent() | CombinedJobEvent() | NodeEvent():
             return event.change
 
 
@@ -118,6 +122,8 @@ def line_fields(event: FleetEvent) -> dict[str, str]:
             return fields | _agent_fields(event.subject)
         case JobEvent() | CombinedJobEvent():
             return job_fields(event)
+        case NodeEvent():
+            return node_fields(event)
 
 
 def common_fields(event: AgentEvent) -> dict[str, str]:

@@ -12,12 +12,18 @@ from nomad_exporter.agents.events import Change
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.changes.differences import find_differences
-from nomad_exporter.changes.events import AgentEvent, ClusterEvent, DatedEvent, FleetEvent, PollEvent, is_about_jobs
+from nomad_exporter.changes.events import (
+    DatedEvent,
+    FleetEvent,
+    LimitedEvent,
+    PollEvent,
+    is_about_jobs,
+)
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.changes.job_differences import KnownRegions, compare_jobs
-from nomad_exporter.changes.job_events import AnyJobEvent
 from nomad_exporter.changes.limits import BurstCombiner, RateLimiter, combine_job_events
 from nomad_exporter.changes.lines import line_fields, line_kind
+from nomad_exporter.changes.node_differences import KnownNodes, compare_nodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.verdicts.jobs.region import RegionJobs
 
@@ -31,11 +37,12 @@ _log = logs.get_logger(__name__)
 
 
 class ChangeLog:
-    """Logs the events of agents, clusters and jobs, within the limits of ``changes/limits.py``. Thread-safe.
+    """Logs the events of agents, clusters, nodes and jobs, within the limits of ``changes/limits.py``. Thread-safe.
 
     ``update`` takes the previous state of the fleet and an instant, and returns the state at that instant.
     ``request_check`` must arrange for a call of ``check`` within ``limits.BURST_SECONDS``.
     ``jobs`` returns what is known about the jobs of each region at an instant.
+    ``nodes`` returns the nodes of each region whose list is fresh at an instant.
     """
 
     def __init__(
@@ -44,14 +51,17 @@ class ChangeLog:
         update: Callable[[FleetState, Instant], FleetState],
         request_check: Callable[[], None] = lambda: None,
         jobs: Callable[[Instant], Iterable[RegionJobs]] = lambda _: (),
+        nodes: Callable[[Instant], KnownNodes] = lambda _: {},
     ) -> None:
         self._clock = clock
         self._update = update
         self._request_check = request_check
         self._jobs = jobs
+        self._nodes = nodes
         self._is_check_requested = False
         self._state = FleetState()
         self._known_jobs: KnownRegions = {}
+        self._known_nodes: KnownNodes = {}
         # The lock is never held while a line is written, so that a blocked log does not block other threads.
         self._lock = threading.Lock()
         self._rate_limiter = RateLimiter()
@@ -70,7 +80,7 @@ class ChangeLog:
         self._request_check_once()
 
     def check(self) -> None:
-        """Log the verdicts, clusters and jobs that changed since the last check.
+        """Log the verdicts, clusters, nodes and jobs that changed since the last check.
 
         Also log the events that the limits have held back, if their time has come.
         """
@@ -80,6 +90,8 @@ class ChangeLog:
             before = self._state
             self._state = self._update(before, now)
             self._add(list(find_differences(before, self._state)))
+            self._known_nodes, node_events = compare_nodes(self._known_nodes, self._nodes(now), self._state.clusters)
+            self._add(node_events)
             self._known_jobs, job_events = compare_jobs(self._known_jobs, self._jobs(now))
             self._add(combine_job_events(job_events))
         finally:
@@ -99,7 +111,7 @@ class ChangeLog:
         """Return the state of the fleet at the last check."""
         return self._state
 
-    def _add(self, events: Sequence[AgentEvent | ClusterEvent | AnyJobEvent]) -> None:
+    def _add(self, events: Sequence[LimitedEvent]) -> None:
         now = self._clock()
         admitted = []
         with self._lock:

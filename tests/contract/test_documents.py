@@ -17,6 +17,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.job_events import JobChange
 from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.changes.node_events import NodeChange
 from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Lifetime
@@ -253,7 +254,7 @@ def test_log_events_are_documented() -> None:
     events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
 
     verdict_events = {event for event, _ in VERDICT_EVENTS.values()}
-    logged = {*Event, *verdict_events, CLUSTER_EVENT, *JobChange}
+    logged = {*Event, *verdict_events, CLUSTER_EVENT, *JobChange, *NodeChange}
     assert events | {f"member_{status}" for status in MEMBER_STATUSES} == logged
 
 

@@ -13,6 +13,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
 from nomad_exporter.changes.job_events import JobChange
 from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
+from nomad_exporter.changes.node_events import NodeChange
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.config import file, web_file, web_tls
@@ -102,7 +103,7 @@ def exit_codes() -> Iterator[str]:
 
 
 def events() -> Iterator[str]:
-    return chain(Event, (event for event, _ in VERDICT_EVENTS.values()), [CLUSTER_EVENT], JobChange)
+    return chain(Event, (event for event, _ in VERDICT_EVENTS.values()), [CLUSTER_EVENT], JobChange, NodeChange)
 
 
 def metrics() -> Iterator[str]:

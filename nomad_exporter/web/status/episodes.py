@@ -22,6 +22,7 @@ from nomad_exporter.changes.events import (
     VerdictEvent,
 )
 from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobEvent
+from nomad_exporter.changes.node_events import NodeEvent
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH
@@ -134,7 +135,7 @@ class LoneEvent:
     """An event that is related to no other event."""
 
     at: Instant
-    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent
+    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent | NodeEvent
 
 
 Episode = Outage | Recovery | NotReady | ReadyAgain | Restart | LeaderChange | MemberChange | StatusChange | LoneEvent
@@ -174,7 +175,7 @@ class _EpisodeBuilder:
             case CombinedEvent():
                 self._forget_ended_problems(event)
                 self.episodes.append(LoneEvent(at, event))
-            case OmittedEvents() | JobEvent() | CombinedJobEvent():
+            case OmittedEvents() | JobEvent() | CombinedJobEvent() | NodeEvent():
                 self.episodes.append(LoneEvent(at, event))
 
     def _forget_ended_problems(self, event: CombinedEvent) -> None:

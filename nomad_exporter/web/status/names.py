@@ -47,7 +47,7 @@ class Names:
         return unique_name(agent, self.shared)
 
     def in_region(self, name: str, region: RegionKey) -> str:
-        """Return the name of a job, followed by its region if the fleet has servers in several regions."""
+        """Return the name of a job or a node, followed by its region if the fleet has servers in several regions."""
         if self._has_several_regions:
             return f"{name} in {region_name(region)}"
         return name

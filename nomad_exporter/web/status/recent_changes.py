@@ -22,6 +22,7 @@ from nomad_exporter.changes.events import (
 )
 from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobDetail, JobEvent, Scaling
 from nomad_exporter.changes.lines import line_kind
+from nomad_exporter.changes.node_events import NodeEvent
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.regions.jobs.model import Deployment
 from nomad_exporter.verdicts.jobs.texts import format_count
@@ -44,7 +45,7 @@ from nomad_exporter.web.status.names import Names, cluster_name
 from nomad_exporter.web.status.times import Moment, moment, span_text
 
 MAX_CHANGES = 12
-"""The maximum number of rows about agents and clusters. The table has as many rows about jobs in addition."""
+"""The maximum number of rows about agents, nodes and clusters. The table has as many rows about jobs in addition."""
 
 MERGE_SECONDS = 5.0
 """The time within which episodes of several agents or jobs share one row if they read the same."""
@@ -107,6 +108,8 @@ def _is_about(event: FleetEvent, agents: Collection[AgentKey]) -> bool:
             return event.subject in agents
         case CombinedEvent():
             return any(agent in agents for agent in event.agents)
+        case NodeEvent():
+            return any((event.region.cluster, name) in agents for name in event.names)
         case ClusterEvent() | JobEvent() | CombinedJobEvent():
             return False
 
@@ -177,7 +180,9 @@ def _status_details(event: ClusterEvent) -> str:
     return ""
 
 
-def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent, names: Names) -> _Wording:
+def _describe_event(
+    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent | NodeEvent, names: Names
+) -> _Wording:
     match event:
         case PollEvent():
             return _Wording(names.agent_name(event.agent), _agent_message(event), _list_fields(event.change.fields))
@@ -193,6 +198,9 @@ def _describe_event(event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEve
         case CombinedJobEvent():
             subject = names.in_region(format_count(event.count, "more job"), event.region)
             return _Wording(subject, _job_message(event), ", ".join(event.names))
+        case NodeEvent():
+            subject = names.in_region(format_list(event.names), event.region)
+            return _Wording(subject, line_kind(event).message, event.driver)
 
 
 def _job_message(event: AnyJobEvent) -> str:

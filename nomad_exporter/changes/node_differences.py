@@ -1,0 +1,77 @@
+"""The differences between two reads of the nodes of a region, as events."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Container, Iterator, Mapping
+
+from nomad_exporter.changes.node_events import NodeChange, NodeEvent
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.verdicts.nodes.conditions import GONE, MISSING, NodeCondition
+from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
+
+KnownNodes = Mapping[RegionKey, JudgedNodes]
+"""The newest judged nodes of each region."""
+
+_ABSENCES: Mapping[NodeCondition, NodeChange] = {
+    NodeCondition.LOST: NodeChange.LOST,
+    NodeCondition.DISCONNECTED: NodeChange.DISCONNECTED,
+    NodeCondition.REPLACED: NodeChange.REPLACED,
+}
+"""The change with which a node enters each condition that is logged."""
+
+
+def compare_nodes(
+    before: KnownNodes, fresh: KnownNodes, regions: Container[tuple[str, str]]
+) -> tuple[KnownNodes, list[NodeEvent]]:
+    """Return what is known about the nodes of the monitored ``regions``, and what has happened since ``before``.
+
+    The first read of a region has no events. A region without ``fresh`` nodes keeps its old nodes, so that its next
+    read shows what has changed in the meantime. A region at rest costs nothing for each node.
+    """
+    events = []
+    for region, new in fresh.items():
+        old = before.get(region)
+        if old and new is not old:
+            events += _region_events(region, old, new)
+    kept = {region: nodes for region, nodes in before.items() if region in regions}
+    return {**kept, **fresh}, events
+
+
+def _region_events(region: RegionKey, old: JudgedNodes, new: JudgedNodes) -> list[NodeEvent]:
+    """Return one event for all nodes with the same change, so that a lost datacenter takes one line."""
+    names: dict[tuple[NodeChange, str], list[str]] = defaultdict(list)
+    old_by_id = {judged.node.id: judged for judged in old.nodes}
+    for judged in new.nodes:
+        previous = old_by_id.get(judged.node.id)
+        if judged is previous:
+            continue
+        change = _condition_change(previous.condition if previous else None, judged.condition)
+        if change:
+            names[change, ""].append(judged.node.name)
+        for driver_change in _driver_changes(previous, judged):
+            names[driver_change].append(judged.node.name)
+    # A dead node leaves the judged nodes if its successor has the same name.
+    for judged in old.with_condition(*MISSING):
+        if judged.node.id in new.answer.successors:
+            names[NodeChange.REPLACED, ""].append(judged.node.name)
+    return [NodeEvent(region, change, tuple(changed), driver) for (change, driver), changed in names.items()]
+
+
+def _condition_change(old: NodeCondition | None, new: NodeCondition) -> NodeChange | None:
+    if new is old:
+        return None
+    if old in _ABSENCES and new not in GONE and new is not NodeCondition.UNKNOWN:
+        return NodeChange.BACK
+    return _ABSENCES.get(new)
+
+
+def _driver_changes(old: JudgedNode | None, new: JudgedNode) -> Iterator[tuple[NodeChange, str]]:
+    """Yield each driver whose health has changed. A driver that is no longer detected has not recovered."""
+    old_drivers = old.node.drivers if old else ()
+    unhealthy_before = {driver.name for driver in old_drivers if not driver.is_healthy}
+    for driver in new.drivers:
+        if driver.is_healthy and driver.name in unhealthy_before:
+            yield NodeChange.DRIVER_HEALTHY, driver.name
+        elif not driver.is_healthy and driver.name not in unhealthy_before:
+            yield NodeChange.DRIVER_UNHEALTHY, driver.name
