@@ -222,9 +222,8 @@ def _check(
         report = run_jobs_check(selection, jobs, config.poll.timeout, check_timeout or JOBS_TIMEOUT, wait_seconds)
         return _print_jobs(report, warn=warn, as_json=as_json)
 
-    from nomad_exporter.cli.check.result import downgrade_critical, format_json
+    from nomad_exporter.cli.check.result import downgrade_critical, format_json, format_text
     from nomad_exporter.cli.check.run import run_check
-    from nomad_exporter.verdicts.text_output import format_lines
 
     result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
     if warn:
@@ -232,7 +231,7 @@ def _check(
     if as_json:
         _print(format_json(question, result))
     else:
-        _print(format_lines(question, result.reports))
+        _print(format_text(question, result))
     return result.state
 
 

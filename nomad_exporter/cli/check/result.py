@@ -1,4 +1,4 @@
-"""The result of a check: its reports, its overall state, and its form as JSON."""
+"""The result of a check: its reports, its overall state, and its forms as text and as JSON."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from nomad_exporter.verdicts.jobs.report.output import jobs_to_dict
 from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.verdicts.report import CheckState, Report
-from nomad_exporter.verdicts.text_output import worst_first
+from nomad_exporter.verdicts.text_output import format_lines, to_plain_text, worst_first
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +23,8 @@ class Result:
     agents: Sequence[Report]
     clusters: Sequence[Report] = ()
     """The reports about clusters. If there are any, they decide instead of the reports about agents."""
+    notes: Sequence[str] = ()
+    """The lines about nodes that follow the reports in the text. They do not change the state."""
 
     @property
     def reports(self) -> Sequence[Report]:
@@ -37,7 +39,8 @@ class Result:
 
 def downgrade_critical(result: Result) -> Result:
     """Return the result with WARNING instead of CRITICAL."""
-    return Result(
+    return replace(
+        result,
         agents=[_downgrade(report) for report in result.agents],
         clusters=[_downgrade(report) for report in result.clusters],
     )
@@ -47,6 +50,11 @@ def _downgrade(report: Report) -> Report:
     if report.state is CheckState.CRITICAL:
         return report._replace(state=CheckState.WARNING)
     return report
+
+
+def format_text(question: str, result: Result) -> str:
+    """Return the lines of the reports and their remedies, followed by the notes."""
+    return "\n".join([format_lines(question, result.reports), *map(to_plain_text, result.notes)])
 
 
 def format_json(question: str, result: Result) -> str:

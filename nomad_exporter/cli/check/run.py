@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from functools import cache
 
 from nomad_exporter.base import clock
@@ -48,4 +49,4 @@ def run_check(
     else:
         result = wait(attempt, clock.now, time.sleep, seconds=wait_seconds)
     print_warnings(search.warnings)
-    return result
+    return replace(result, notes=search.notes_about_nodes())

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.cli.check.nodes import explain_unpolled, list_regions, note_lines
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
@@ -21,7 +22,6 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.regions.nodes.node import DOWN
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict
@@ -31,8 +31,6 @@ DISCOVERY_SHARE = 0.5
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_.-]+")
 """A name that needs no escaping in a filter."""
-
-_START_THE_CLIENT = "Check the client's machine and process (systemctl status nomad), then start the client."
 
 
 class Search:
@@ -137,9 +135,9 @@ class Search:
 
     def _explain_unknown(self, name: str) -> Verdict:
         """Return a verdict with the most likely reason why no agent has this name."""
-        if any(_lists_as_down(discovery, name) for discovery in self._distinct):
-            message = f"The servers list the client {name} as down, so it was not polled."
-            return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, _START_THE_CLIENT)
+        gone = explain_unpolled(self._question, list_regions(self._distinct, now().wall), name)
+        if gone:
+            return gone
         gap = find_gap(Question.READY, self._distinct, [name])
         if gap:
             return replace(gap, question=self._question)
@@ -147,6 +145,12 @@ class Search:
         message = f"No agent is called {name} (known: {list_known(known_names)})."
         remedy = "Check --agent, or wait for the agent to join."
         return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, remedy)
+
+    def notes_about_nodes(self) -> list[str]:
+        """Return the lines about the nodes that need attention. There are none for the quorum, which reads no nodes."""
+        if self._question is Question.QUORUM:
+            return []
+        return list(note_lines(list_regions(self._distinct, now().wall), self._names))
 
     @property
     def warnings(self) -> list[str]:
@@ -163,12 +167,3 @@ class Search:
                 f"The token or password is sent to {format_list(exposed)} over plain HTTP. {PLAIN_HTTP_REMEDY}"
             )
         return lines
-
-
-def _lists_as_down(discovery: Discovery, name: str) -> bool:
-    """Return whether the servers list a node with this agent name as down."""
-    return any(
-        node.status == DOWN and discovery.agent_name(node.name, region_name) == name
-        for region_name, region in discovery.regions.items()
-        for node in region.inventory.clients.nodes
-    )
