@@ -33,7 +33,7 @@ def bridge(site: Site, request: Request, now: Instant) -> Response:
     if gap:
         return _error_response(503, gap.message)
     try:
-        snapshot = select_agent(site, request).snapshot
+        snapshot = select_agent(site, request, now).snapshot
         roles = _requested_roles(request)
         is_stale = _is_stale_requested(request)
     except HTTPError as error:

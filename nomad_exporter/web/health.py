@@ -31,7 +31,7 @@ def verdict(question: Question, site: Site, request: Request, now: Instant) -> R
     If discovery may not have found the selected agents yet, report this gap instead of verdicts about agents.
     """
     gap = find_selection_gap(question, site, request)
-    entries = () if gap else select_agents(site, request)
+    entries = () if gap else select_agents(site, request, now)
     clusters = request.query_params.get("cluster")
     if clusters and "agent" not in request.query_params:
         require_clusters(site, clusters)

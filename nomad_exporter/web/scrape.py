@@ -26,7 +26,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     With ``?agent=NAME``, return only the series of the named agents.
     """
     exposition_format = preferred_format(request.headers.get("accept", ""))
-    entries = select_agents(site, request)
+    entries = select_agents(site, request, now)
     evaluations = evaluate_agents(site, entries, now)
     max_age = site.thresholds.max_age
     parts: list[Part]

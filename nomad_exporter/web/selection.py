@@ -8,10 +8,12 @@ from enum import StrEnum
 from typing import TypeVar
 
 from nomad_exporter.agents.store import Entry
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.server.http import HTTPError, Request
+from nomad_exporter.verdicts.nodes.texts import describe_node, node_command
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.site import Entries, Site
@@ -29,7 +31,7 @@ def is_about_several_agents(site: Site, request: Request) -> bool:
     return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
 
 
-def select_agents(site: Site, request: Request) -> Entries:
+def select_agents(site: Site, request: Request, now: Instant) -> Entries:
     """Return the agents that the request names, without duplicates. Return all agents if it names none.
 
     Raises HTTPError for an unknown agent, and for a name that is ambiguous because ``?cluster`` is missing.
@@ -38,28 +40,45 @@ def select_agents(site: Site, request: Request) -> Entries:
     clusters = request.query_params.get("cluster", ())
     if not names:
         return site.store.entries()
-    return tuple([_require_agent(site, name, clusters) for name in dict.fromkeys(names)])
+    return tuple([_require_agent(site, name, clusters, now) for name in dict.fromkeys(names)])
 
 
-def select_agent(site: Site, request: Request) -> Entry[Rendered]:
+def select_agent(site: Site, request: Request, now: Instant) -> Entry[Rendered]:
     """Return the single agent that the request selects. Raises HTTPError for several agents or an unknown agent."""
     if site.store.size == 1 or request.query_params.get("agent"):
-        entries = select_agents(site, request)
+        entries = select_agents(site, request, now)
         if len(entries) == 1:
             return entries[0]
     raise HTTPError(400, f"select one agent with ?agent=NAME (known: {_list_agents(site)})")
 
 
-def _require_agent(site: Site, name: str, clusters: Collection[str]) -> Entry[Rendered]:
+def _require_agent(site: Site, name: str, clusters: Collection[str], now: Instant) -> Entry[Rendered]:
     """Return the agent with this name. Raises HTTPError unless there is exactly one in these clusters."""
     found = _find_agents(site, name, clusters)
     if len(found) == 1:
         return found[0]
+    about_node = "" if found else _describe_unpolled_node(site, name, clusters, now)
+    if about_node:
+        raise HTTPError(404, f"unknown agent {name!r}: it is not polled. {about_node}")
     clusters_with_name = [entry.snapshot.agent.cluster for entry in site.store.find(name)]
     if not clusters_with_name:
         raise HTTPError(404, f"unknown agent {name!r} (known: {_list_agents(site)})")
     message = f"select the cluster of agent {name!r} with &cluster=NAME (known: {list_known(clusters_with_name)})"
     raise HTTPError(400 if found else 404, message)
+
+
+def _describe_unpolled_node(site: Site, name: str, clusters: Collection[str], now: Instant) -> str:
+    """Return what the servers of these clusters say about the node with this name. Empty if they list no such node."""
+    nodes_by_region = site.nodes(now)
+    for region, nodes in nodes_by_region.items():
+        if clusters and region.cluster not in clusters:
+            continue
+        judged = next((judged for judged in nodes.nodes if judged.node.name == name), None)
+        if judged:
+            has_several_regions = sum(other.cluster == region.cluster for other in nodes_by_region) > 1
+            command = node_command("status", judged.node, region.name if has_several_regions else "")
+            return f"{describe_node(judged)} First look: {command}"
+    return ""
 
 
 def _find_agents(site: Site, name: str, clusters: Collection[str]) -> list[Entry[Rendered]]:

@@ -53,7 +53,7 @@ def test_page_is_accessible_fits_and_asks_for_nothing(
 
 def test_headline_is_the_news_of_the_cluster_and_the_title_of_the_tab(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/") as page:
-        news = "✖ global has no quorum: 1 of 3 servers responds"
+        news = "✖ Cluster global has no quorum: s1, s2 do not respond"
         assert page.page.get_by_role("heading", level=1).inner_text() == news
         assert page.page.title() == news
 

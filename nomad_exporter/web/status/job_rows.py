@@ -10,7 +10,7 @@ from nomad_exporter.verdicts.jobs.states import RUNS_NOWHERE, Condition
 from nomad_exporter.verdicts.jobs.texts import join_causes
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.times import span_text
+from nomad_exporter.web.status.times import duration_text, span_text
 
 CONDITION_TONES: Mapping[Condition, Tone] = {
     Condition.DOWN: Tone.BAD,
@@ -86,5 +86,4 @@ def _message(judged: JudgedJob, now: Instant) -> str:
 
 def _duration(judged: JudgedJob, now: Instant) -> str:
     """Return how long the job has been in its condition, as in ``for 4m``."""
-    span = span_text(now.wall - judged.since)
-    return f"for at least {span}" if judged.is_since_first_read else f"for {span}"
+    return duration_text(now.wall - judged.since, is_exact=not judged.is_since_first_read)

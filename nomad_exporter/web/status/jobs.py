@@ -15,6 +15,7 @@ from nomad_exporter.verdicts.jobs.tally import severity_rank
 from nomad_exporter.verdicts.jobs.texts import format_count
 from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.headlines import MAX_HEADLINE_NAME
 from nomad_exporter.web.status.job_regions import RegionRow, region_row
 from nomad_exporter.web.status.job_rows import JobRow, job_row
 from nomad_exporter.web.status.names import region_name
@@ -24,9 +25,6 @@ MAX_JOBS = 25
 
 MAX_ALL_JOBS = 500
 """Replaces ``MAX_JOBS`` on the page with all rows. Ten thousand rows would take megabytes, and help nobody."""
-
-MAX_HEADLINE_NAME = 60
-"""The maximum length of a job's name in the headline."""
 
 _MENTIONED = (JobState.AWAITING_PROMOTION, JobState.DEPLOYMENT_PAUSED, JobState.ROLLED_BACK, JobState.DEPLOYING)
 """The states that get a row although they need no attention. Deployments that wait for a person come first."""

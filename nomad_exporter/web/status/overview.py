@@ -1,11 +1,11 @@
-"""The content of the status page: the clusters, the jobs, and the agents grouped by state and problem."""
+"""The content of the status page: the clusters, the nodes, the jobs, and the agents grouped by state and problem."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Hashable, Iterable, Mapping
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -13,19 +13,24 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
-from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
+from nomad_exporter.verdicts.jobs.texts import format_count
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.agent_groups import Group, SelectedAgent, build_groups
 from nomad_exporter.web.status.jobs import NO_JOBS, JobsOverview
-from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, agent_row, cluster_row, find_problems
-from nomad_exporter.web.status.strips import agent_strip, cluster_strip
+from nomad_exporter.web.status.nodes import NO_NODES, NodesOverview
+from nomad_exporter.web.status.rows import AgentRow, ClusterRow, cluster_row, find_problems
+from nomad_exporter.web.status.silent_clients import RETIRED, Silence, Silences, is_silent
+from nomad_exporter.web.status.strips import cluster_strip
 
 MAX_ROWS = 25
 """How many agents of a group get a row. The rest are only counted."""
+
+MAX_NODE_CLAUSES = 2
+"""How many kinds of faults of nodes the headline names. The table of nodes has all of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,24 +57,6 @@ class Selection:
 
 
 @dataclass(frozen=True, slots=True)
-class Group:
-    """Agents with the same state, whose first problems have the same reason and remedy."""
-
-    state: AgentState
-    problem: Explanation | None
-    """The first problem of the first agent. None if the agents have no problem."""
-    total: int
-    """The number of agents in the group."""
-    rows: tuple[AgentRow, ...]
-    """The rows of the first agents. There may be fewer rows than ``total``."""
-
-    @property
-    def tone(self) -> Tone:
-        """The tone of the group, which selects its colour and its symbol."""
-        return self.state.tone
-
-
-@dataclass(frozen=True, slots=True)
 class Overview:
     """The content of the status page."""
 
@@ -82,6 +69,9 @@ class Overview:
     gap: str = ""
     """A sentence that names the clusters whose agents are not discovered. Empty if there are none."""
     jobs: JobsOverview = NO_JOBS
+    nodes: NodesOverview = NO_NODES
+    silences: Counter[tuple[AgentState, Silence]] = field(default_factory=Counter)
+    """How many of the agents in ``counts`` are clients that do not respond for a reason that their nodes show."""
 
     @property
     def total(self) -> int:
@@ -90,9 +80,9 @@ class Overview:
 
     @property
     def tone(self) -> Tone:
-        """The tone of the page: the worst tone among the agents, the discovery, the jobs and the clusters."""
+        """The tone of the page: the worst tone among the agents, discovery, nodes, jobs and clusters."""
         cluster_tones = [row.tone for row in self.clusters]
-        return min(self._agents_tone, self._discovery_tone, self.jobs.tone, *cluster_tones, key=_rank)
+        return min(self._agents_tone, self._discovery_tone, self.nodes.tone, self.jobs.tone, *cluster_tones, key=_rank)
 
     @property
     def _discovery_tone(self) -> Tone:
@@ -102,19 +92,26 @@ class Overview:
 
     @property
     def _agents_tone(self) -> Tone:
-        """The tone of the worst agent. Dead agents are only a warning, unless all agents are dead."""
-        worst = self._worst_state
+        """The tone of the worst agent that is not retired. Dead agents are only a warning, unless all are dead."""
+        counts = self._counts_without(RETIRED)
+        worst = _worst_state(counts)
         if worst is None:
             has_status = any(row.status for row in self.clusters)
             return Tone.OK if has_status else Tone.UNKNOWN
-        if worst.tone is Tone.BAD and self.counts[AgentState.NOT_LIVE] < self.total:
+        dead = counts[AgentState.NOT_LIVE] - self.silences[AgentState.NOT_LIVE, Silence.UNREACHABLE]
+        if worst.tone is Tone.BAD and dead < sum(counts.values()):
             return Tone.WARN
         return worst.tone
 
-    @property
-    def _worst_state(self) -> AgentState | None:
-        """The worst state of any agent. None if there is no agent."""
-        return next((state for state in AgentState if self.counts[state]), None)
+    def _counts_without(self, silences: Collection[Silence]) -> Mapping[AgentState, int]:
+        """Return the numbers of agents by state, without the clients that are silent for one of these reasons."""
+        return {
+            state: number - sum(self.silences[state, silence] for silence in silences)
+            for state, number in self.counts.items()
+        }
+
+    def _count_silent(self, silences: Collection[Silence]) -> int:
+        return sum(self.silences[state, silence] for state in AgentState for silence in silences)
 
     @property
     def has_outage(self) -> bool:
@@ -123,74 +120,90 @@ class Overview:
 
     @property
     def headline(self) -> str:
-        """The title of the page: what is known about clusters and agents, followed by what is known about jobs.
+        """The title of the page: what is known about clusters, then about nodes and agents, then about jobs.
 
         An outage of a cluster stands alone. The headline has no reassurance unless all monitored jobs are fine.
         """
         if self.has_outage:
             return self._clusters_problem
         about_jobs = self.jobs.problem or self.jobs.doubt
-        fleet_problem = self._clusters_problem or self._agents_problem
-        if not about_jobs:
+        if self._clusters_problem:
+            clauses = [self._clusters_problem, *self._nodes_problems, about_jobs]
+        elif not about_jobs:
             clauses = [self._fleet_headline]
-        elif fleet_problem:
-            clauses = [fleet_problem, about_jobs]
+        elif self._machines_problem:
+            clauses = [_capitalize(self._machines_problem), about_jobs]
         else:
             clauses = [self.jobs.problem or _capitalize(self.jobs.doubt)]
-        if self.jobs.unmonitored:
-            clauses.append(self.jobs.unmonitored)
-        return "; ".join(clauses)
+        return _join(*clauses, self.nodes.unmonitored, self.jobs.unmonitored)
 
     @property
     def _clusters_problem(self) -> str:
         """The problem of the worst cluster, or else the clusters that are not discovered. Empty if all are fine."""
         with_problem = [row for row in self.clusters if row.status and row.tone is not Tone.OK]
         if len(with_problem) > 1:
-            return f"{with_problem[0].headline}; {len(with_problem) - 1} more with problems"
+            others = format_count(len(with_problem) - 1, "more cluster")
+            return f"{with_problem[0].headline}; {others} with problems"
         if with_problem:
             return with_problem[0].headline
         return self.gap
 
     @property
     def _fleet_headline(self) -> str:
-        """The problem of the worst cluster, or what is known about the agents."""
-        if self._clusters_problem:
-            return self._clusters_problem
+        """What is known about clusters without problems, and about their nodes and agents."""
         with_status = [row for row in self.clusters if row.status]
-        about_agents = self._agents_headline
+        about_machines = self._machines_problem
+        only_agent = self.only_agent
+        if only_agent and self.total == 1:
+            about_agent = f"{only_agent.name} is {self.groups[0].text}"
+            if not with_status:
+                return _join(about_agent, *self._nodes_problems)
+            if self._agents_problem:
+                about_machines = _join(*self._nodes_problems, about_agent)
         if not with_status:
-            return about_agents or self.summary
+            return _capitalize(about_machines) or self.summary
         about_clusters = with_status[0].headline
         if len(with_status) > 1:
             about_clusters = f"All {len(with_status)} clusters work"
-        if about_agents:
-            return f"{about_clusters}, but {about_agents}"
+        if about_machines:
+            return f"{about_clusters}, but {about_machines}"
         if self.notes:
             return f"{about_clusters}, but some agents may be unmonitored"
         return about_clusters
 
     @property
-    def _agents_headline(self) -> str:
-        """The state of a single agent, or how many of several agents are in the worst state. Empty if all are ready."""
-        only_agent = self.only_agent
-        if only_agent and self.total == 1:
-            return f"{only_agent.name} is {self.groups[0].state.text}"
-        return self._agents_problem
+    def _machines_problem(self) -> str:
+        """What is wrong with nodes and agents. It never begins with a name, and is empty if nothing is wrong."""
+        return _join(*self._nodes_problems, self._agents_problem, self._unreachable_problem)
+
+    @property
+    def _nodes_problems(self) -> Sequence[str]:
+        """The worst faults of nodes, followed by a clause about the regions whose nodes are not known."""
+        return [*self.nodes.problems[:MAX_NODE_CLAUSES], self.nodes.doubt]
 
     @property
     def _agents_problem(self) -> str:
-        """How many agents are in the worst state. Empty if all are ready."""
-        worst = self._worst_state
+        """How many agents are in the worst state, apart from those whose nodes explain it. Empty if all are ready."""
+        counts = self._counts_without(tuple(Silence))
+        worst = _worst_state(counts)
         if worst is None or worst is AgentState.READY:
             return ""
-        if self.counts[worst] == 1:
+        if counts[worst] == 1:
             return f"1 agent is {worst.text}"
-        return f"{self.counts[worst]} agents are {worst.text}"
+        return f"{counts[worst]} agents are {worst.text}"
+
+    @property
+    def _unreachable_problem(self) -> str:
+        """How many clients send heartbeats, but do not respond to polls. Empty if there are none."""
+        number = self._count_silent([Silence.UNREACHABLE])
+        return f"the exporter cannot reach {format_count(number, 'client')}" if number else ""
 
     @property
     def summary(self) -> str:
         """How many agents are ready."""
-        return f"{self.counts[AgentState.READY]} of {self.total} agents ready"
+        retired = self._count_silent(RETIRED)
+        summary = f"{self.counts[AgentState.READY]} of {self.total - retired} agents ready"
+        return f"{summary}, not counting {retired} replaced or drained" if retired else summary
 
     @property
     def duration(self) -> str:
@@ -207,7 +220,7 @@ class Overview:
 
 
 def build_overview(
-    evaluations: Iterable[Evaluation],
+    evaluations: Sequence[Evaluation],
     clusters: Collection[ClusterState],
     selection: Selection,
     fleet_state: FleetState,
@@ -216,86 +229,69 @@ def build_overview(
     has_all_rows: bool = False,
     has_cluster_rows: bool = True,
     discoveries: Collection[Discovery] = (),
-    nodes: Mapping[RegionKey, JudgedNodes] = MappingProxyType({}),
+    nodes: NodesOverview = NO_NODES,
+    silences: Silences = MappingProxyType({}),
     jobs: JobsOverview = NO_JOBS,
 ) -> Overview:
     """Build the content of the page from the ``evaluations`` of agents and from the states of their ``clusters``.
 
     ``fleet_state`` provides the timelines. ``has_all_rows`` lifts the limit of ``MAX_ROWS`` agents in a group.
-    Without ``has_cluster_rows``, the page has no table of clusters. ``nodes`` has the nodes of each region.
+    Without ``has_cluster_rows``, the page has no table of clusters.
     """
     counts = dict.fromkeys(AgentState, 0)
+    silence_counts: Counter[tuple[AgentState, Silence]] = Counter()
     selected = []
     for evaluation in evaluations:
         if not selection.includes(evaluation.snapshot):
             continue
         state = evaluation.state
         counts[state] += 1
+        silence = silences.get(evaluation.snapshot.agent.key)
+        if silence:
+            silence_counts[state, silence] += 1
         if selection.has_state(state):
-            selected.append(_SelectedAgent(evaluation, state, find_problems(evaluation)))
-
+            selected.append(SelectedAgent(evaluation, state, find_problems(evaluation), silence))
     leaders = {(cluster.name, cluster.known_leader) for cluster in clusters}
-    max_rows = None if has_all_rows else MAX_ROWS
-    groups = []
-    for members in _group_agents(selected):
-        rows = tuple(_agent_row(agent, leaders, fleet_state, now) for agent in members[:max_rows])
-        groups.append(Group(members[0].state, members[0].first_problem, total=len(members), rows=rows))
-    groups.sort(key=_group_rank)
+    groups = build_groups(selected, leaders, fleet_state, now, max_rows=None if has_all_rows else MAX_ROWS)
 
-    cluster_rows = []
-    for cluster in clusters:
-        if has_cluster_rows and selection.has_cluster(cluster.name):
-            cluster_rows.append(cluster_row(cluster, nodes.get(cluster.key), cluster_strip(cluster, fleet_state, now)))
-    cluster_rows.sort(key=lambda row: _rank(row.tone))
-
+    shown_clusters = [cluster for cluster in clusters if has_cluster_rows and selection.has_cluster(cluster.name)]
     return Overview(
         counts=counts,
-        clusters=tuple(cluster_rows),
-        groups=tuple(groups),
+        clusters=_cluster_rows(shown_clusters, evaluations, nodes, fleet_state, now),
+        groups=groups,
         notes=tuple(note for discovery in discoveries for note in describe_gaps(discovery)),
         gap=_describe_undiscovered(discoveries),
         jobs=jobs,
+        nodes=nodes,
+        silences=silence_counts,
     )
 
 
-class _SelectedAgent(NamedTuple):
-    """An agent that matches all filters."""
-
-    evaluation: Evaluation
-    state: AgentState
-    problems: tuple[Explanation, ...]
-
-    @property
-    def is_server(self) -> bool:
-        return Role.SERVER in self.evaluation.snapshot.known_roles
-
-    @property
-    def first_problem(self) -> Explanation | None:
-        return self.problems[0] if self.problems else None
-
-
-def _group_agents(agents: Iterable[_SelectedAgent]) -> Iterable[list[_SelectedAgent]]:
-    """Return the members of each group, with servers before clients."""
-    groups: dict[Hashable, list[_SelectedAgent]] = {}
-    servers_first = sorted(agents, key=lambda agent: not agent.is_server)
-    for agent in servers_first:
-        problem = agent.first_problem
-        key: Hashable = agent.state
-        if problem:
-            key = (agent.state, problem.reason, problem.remedy)
-        groups.setdefault(key, []).append(agent)
-    return groups.values()
+def _cluster_rows(
+    clusters: Iterable[ClusterState],
+    evaluations: Iterable[Evaluation],
+    nodes: NodesOverview,
+    fleet_state: FleetState,
+    now: Instant,
+) -> tuple[ClusterRow, ...]:
+    """Return the row of each cluster, the worst first."""
+    servers = [evaluation for evaluation in evaluations if Role.SERVER in evaluation.snapshot.known_roles]
+    silent = {server.snapshot.agent.key for server in servers if is_silent(server)}
+    rows = []
+    for cluster in clusters:
+        silent_servers = sorted(name for name in cluster.agents if (cluster.name, name) in silent)
+        strip = cluster_strip(cluster, fleet_state, now)
+        rows.append(cluster_row(cluster, strip, silent_servers, nodes.summary_of(cluster.key)))
+    return tuple(sorted(rows, key=lambda row: _rank(row.tone)))
 
 
-def _agent_row(agent: _SelectedAgent, leaders: Container[AgentKey], fleet_state: FleetState, now: Instant) -> AgentRow:
-    snapshot = agent.evaluation.snapshot
-    strip = agent_strip(snapshot, agent.state, fleet_state, now)
-    return agent_row(agent.evaluation, agent.problems, strip, now, is_leader=snapshot.agent.key in leaders)
+def _worst_state(counts: Mapping[AgentState, int]) -> AgentState | None:
+    """Return the worst state of any agent, or None if there is no agent."""
+    return next((state for state in AgentState if counts[state]), None)
 
 
-def _group_rank(group: Group) -> tuple[int, bool]:
-    """Return a sort key that puts the worst state first, and within a state the groups that have a problem."""
-    return list(AgentState).index(group.state), group.problem is None
+def _join(*clauses: str) -> str:
+    return "; ".join(clause for clause in clauses if clause)
 
 
 def _rank(tone: Tone) -> int:
@@ -311,4 +307,4 @@ def _describe_undiscovered(discoveries: Iterable[Discovery]) -> str:
     names = [discovery.cluster for discovery in discoveries if find_gap(Question.READY, [discovery])]
     if not names:
         return ""
-    return f"{format_list(names)}: agents not discovered"
+    return f"The agents of {format_list(names)} are not discovered"

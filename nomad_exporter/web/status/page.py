@@ -22,32 +22,41 @@ from nomad_exporter.web.status.facts import agent_facts
 from nomad_exporter.web.status.jobs import build_jobs_overview
 from nomad_exporter.web.status.links import DEFAULT_REFRESH, agent_query, filter_links, refresh_links, url_with
 from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.node_regions import find_region_nodes
+from nomad_exporter.web.status.nodes import build_nodes_overview, build_overview_of_named
 from nomad_exporter.web.status.overview import Overview, Selection, build_overview
 from nomad_exporter.web.status.plain_text import render_text
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
+from nomad_exporter.web.status.silent_clients import find_silences, node_id_of, with_remedies, without_retired
 from nomad_exporter.web.status.times import time_text
 from nomad_exporter.web.templates import accepts_html, render_html
 
 
 def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
-    """Return the status of the selected agents, their clusters and the jobs. The HTML page links to the ``routes``.
+    """Return the status of the selected agents, their clusters, nodes and jobs. The HTML page links to the ``routes``.
 
     Raises HTTPError for an unknown agent or cluster, and for an invalid value of a parameter.
     """
     selection = _selection(site, request)
     refresh = _refresh(request)
-    evaluations = evaluate_agents(site, select_agents(site, request), now)
+    has_all_rows = "all" in request.query_params
+    evaluations = evaluate_agents(site, select_agents(site, request, now), now)
+    silences = find_silences(evaluations, site.nodes(now), now)
+    evaluations = with_remedies(evaluations, silences)
     if request.query_params.get("agent"):
         named_agents = {evaluation.snapshot.agent.key for evaluation in evaluations}
         clusters = _clusters_of(site, named_agents, now)
         discoveries = []
         regions = []
+        node_ids = {node_id_of(evaluation.snapshot) for evaluation in evaluations}
+        nodes = build_overview_of_named(find_region_nodes(site, clusters, now), node_ids, now)
     else:
         named_agents = set()
-        clusters = evaluate_clusters(site, evaluations, now)
+        clusters = evaluate_clusters(site, without_retired(evaluations, silences), now)
         discoveries = site.discoveries_of(selection.clusters)
         regions = [entry for entry in site.jobs(now) if selection.has_cluster(entry.region.cluster)]
-    has_all_rows = "all" in request.query_params
+        selected_clusters = [cluster for cluster in clusters if selection.has_cluster(cluster.name)]
+        nodes = build_nodes_overview(find_region_nodes(site, selected_clusters, now), now, has_all_rows=has_all_rows)
     overview = build_overview(
         evaluations,
         [cluster for cluster in clusters if cluster.is_polled],
@@ -57,7 +66,8 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
         has_all_rows=has_all_rows,
         has_cluster_rows=not named_agents,
         discoveries=discoveries,
-        nodes=site.nodes(now),
+        nodes=nodes,
+        silences=silences,
         jobs=build_jobs_overview(regions, now, has_all_rows=has_all_rows),
     )
     names = Names(entry.snapshot for entry in site.store.entries())

@@ -1,4 +1,4 @@
-"""The status page as text for a terminal. It begins with the lines that ``nomad-exporter check`` prints."""
+"""The status page as text for a terminal. Its lines about agents are those that ``nomad-exporter check`` prints."""
 
 from __future__ import annotations
 
@@ -14,12 +14,17 @@ from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.jobs import JobList, JobsOverview
+from nomad_exporter.web.status.nodes import NodesOverview
 from nomad_exporter.web.status.overview import Overview, Selection
 from nomad_exporter.web.status.recent_changes import ChangeRow
+from nomad_exporter.web.status.rows import AgentRow
 from nomad_exporter.web.status.strips import Strip
 
 MAX_WIDTH = 120
 """The maximum width of a line in the sections for people. The lines of ``check`` are not cut, as programs read them."""
+
+STATUS_WORDS: Mapping[Tone, str] = {Tone.BAD: "critical", Tone.WARN: "warning", Tone.UNKNOWN: "unknown", Tone.OK: "ok"}
+"""The word for each tone. It is in lower case, so that a search for the states of ``check`` does not find it."""
 
 LEGEND = "Last hour, 2 minutes a character (X bad, ! impaired, ? unknown, . good):"
 
@@ -34,15 +39,16 @@ def render_text(
     *,
     shared_names: Container[str] = (),
 ) -> Response:
-    """Return the page: the clusters, the readiness of each agent, the last hour, the recent changes and the facts.
+    """Return the page: the headline, the clusters, the nodes, the agents, the last hour, the changes and the facts.
 
     The jobs precede the agents if something is wrong with them, and follow the agents otherwise.
     """
-    state_lines = list(_cluster_lines(overview))
+    state_lines = [printable(f"Status: {STATUS_WORDS[overview.tone]}: {overview.headline}"), *_cluster_lines(overview)]
     if overview.gap:
         state_lines.append(to_plain_text(overview.gap))
     state_lines.extend(to_plain_text(note) for note in overview.notes)
-    # A vertical bar in a job's ID must stay, or the command in the remedy would be about another job.
+    # A vertical bar in an ID must stay, or a command would be about another node or job.
+    state_lines.extend(printable(line) for line in _nodes_lines(overview.nodes))
     jobs_lines = [printable(line) for line in _jobs_lines(overview.jobs)]
     are_jobs_fine = overview.jobs.tone is Tone.OK
     if not are_jobs_fine:
@@ -67,7 +73,7 @@ def render_text(
 
 def _cluster_lines(overview: Overview) -> Iterator[str]:
     """Yield the lines of each cluster: its state, the remedy, its nodes, its leader, and which servers may stop."""
-    safe_servers = _safe_servers(overview)
+    voters = _voters_by_cluster(overview)
     for row in overview.clusters:
         if not row.status:
             continue
@@ -77,9 +83,24 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
         if row.nodes:
             yield to_plain_text(f"  Nodes of {row.full_name}: {row.nodes}")
         leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
-        if row.name in safe_servers:
-            leader_line += f"; safe to stop, one at a time: {format_list(safe_servers[row.name]) or 'none'}"
+        if row.name in voters:
+            # A dead server may be restarted, but it must not look like a server that the cluster can spare.
+            safe = [voter.name for voter in voters[row.name] if voter.is_safe_to_stop and not voter.is_silent]
+            leader_line += f"; safe to stop, one at a time: {format_list(safe) or 'none'}"
         yield to_plain_text(leader_line)
+
+
+def _nodes_lines(nodes: NodesOverview) -> Iterator[str]:
+    """Yield the lines of the nodes that need attention, with a command for each node and a remedy for each group."""
+    for group in nodes.groups:
+        for row in group.rows:
+            finding = f"{group.finding} {row.details or row.duration}"
+            placement = f" ({row.placement})" if row.placement else ""
+            yield f"Node {row.full_name}{placement}: {finding}"
+            yield f"  {row.command}"
+        if group.omitted:
+            yield f"Nodes not listed ({group.finding}): {group.omitted} more"
+        yield f"  Remedy ({group.finding}): {group.remedy}"
 
 
 def _jobs_lines(jobs: JobsOverview) -> Iterator[str]:
@@ -105,20 +126,14 @@ def _job_list_lines(jobs: JobList, what: str) -> Iterator[str]:
         yield f"Jobs not listed: {jobs.omitted} more {what}"
 
 
-def _safe_servers(overview: Overview) -> Mapping[str, Sequence[str]]:
-    """Return the voters that may be stopped, by cluster.
-
-    Only voters that have a row in the ``overview`` count. A cluster without such a voter has no entry.
-    """
-    safe_servers: dict[str, list[str]] = {}
+def _voters_by_cluster(overview: Overview) -> Mapping[str, Sequence[AgentRow]]:
+    """Return the voters that have a row in the ``overview``, by the name of their cluster and region."""
+    voters: dict[str, list[AgentRow]] = {}
     for group in overview.groups:
         for row in group.rows:
-            if row.quorum is VerdictReason.NOT_A_VOTER:
-                continue
-            names = safe_servers.setdefault(row.cluster, [])
-            if row.is_safe_to_stop:
-                names.append(row.name)
-    return safe_servers
+            if row.quorum is not VerdictReason.NOT_A_VOTER:
+                voters.setdefault(row.cluster, []).append(row)
+    return voters
 
 
 def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[str]:
@@ -129,7 +144,7 @@ def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[s
     for group in overview.groups:
         for agent in group.rows:
             if group.state is not AgentState.READY or agent.strip.hour.has_trouble:
-                yield _strip_line(unique_name(agent.key, shared_names), group.state.text, agent.strip)
+                yield _strip_line(unique_name(agent.key, shared_names), group.text, agent.strip)
 
 
 def _strip_line(name: str, state: str, strip: Strip) -> str:
@@ -148,7 +163,7 @@ def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
     values = dict(facts)
     agent = overview.only_agent
     if agent and agent.quorum is not VerdictReason.NOT_A_VOTER:
-        values["Safe to stop"] = "yes" if agent.is_safe_to_stop else f"no: {agent.quorum}"
+        values["Safe to stop"] = agent.safe_to_stop_text if agent.is_safe_to_stop else f"no: {agent.quorum}"
     if agent and agent.last_failure:
         failure = agent.last_failure
         values["Last failed poll"] = f"{failure.ended.time}: {failure.source}, {failure.reason}: {failure.message}"

@@ -13,16 +13,14 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.regions.nodes.node import NODE_STATUSES
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
-from nomad_exporter.verdicts.nodes.conditions import NodeCondition
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import poll_reason
 from nomad_exporter.web.status.headlines import cluster_headline
 from nomad_exporter.web.status.names import cluster_name
+from nomad_exporter.web.status.silent_clients import is_silent
 from nomad_exporter.web.status.strips import Strip
 from nomad_exporter.web.status.times import Moment, age_text, moment
 
@@ -60,11 +58,18 @@ class AgentRow:
     quorum: VerdictReason
     """The reason of the agent's verdict ``quorum``."""
     is_safe_to_stop: bool
+    is_silent: bool
+    """Whether the agent does not respond."""
     problems: tuple[Explanation, ...]
     last_answer: str
     """The age of the newest answer from any source. Empty if the agent has never answered."""
     last_failure: FailedPoll | None
     """The newest failed poll, however old it is."""
+
+    @property
+    def safe_to_stop_text(self) -> str:
+        """The answer to "Safe to stop" if it is yes. A plain yes would make a dead server look like a spare one."""
+        return "already not responding" if self.is_silent else "yes"
 
 
 class ReadyCount(NamedTuple):
@@ -94,9 +99,7 @@ class ClusterRow:
     clients: ReadyCount | None
     """None if no client is monitored."""
     nodes: str
-    """The numbers of nodes by status, as the servers report them."""
-    has_lost_nodes: bool
-    """Whether a node went down without a drain."""
+    """The numbers of nodes by condition, or why they are not known. Empty if no server is monitored."""
     advice: Explanation | None
     """Why no server may be stopped, and what to do about it."""
 
@@ -112,8 +115,8 @@ class ClusterRow:
         return self.tone
 
 
-def cluster_row(cluster: ClusterState, nodes: JudgedNodes | None, strip: Strip) -> ClusterRow:
-    """Return the row of a cluster. ``nodes`` is None if no server has recently listed the nodes."""
+def cluster_row(cluster: ClusterState, strip: Strip, silent_servers: Sequence[str], nodes: str) -> ClusterRow:
+    """Return the row of a cluster. ``silent_servers`` are the names of its servers that do not respond."""
     name = cluster_name(cluster.name, cluster.region)
     status = cluster.status
     verdict = cluster_verdict(cluster)
@@ -126,35 +129,25 @@ def cluster_row(cluster: ClusterState, nodes: JudgedNodes | None, strip: Strip) 
         message=verdict.message,
         status=str(status or ""),
         tone=cluster.tone,
-        headline=cluster_headline(name, cluster),
+        headline=cluster_headline(name, cluster, silent_servers),
         strip=strip,
         leader=cluster.known_leader,
-        voters=_voters(cluster),
+        voters=_voters(cluster, silent_servers),
         servers=_count_ready(cluster.servers),
         clients=_count_ready(cluster.clients),
-        nodes=_nodes(nodes) if nodes else "",
-        has_lost_nodes=bool(nodes and nodes.counts[NodeCondition.LOST]),
+        nodes=nodes,
         advice=advice,
     )
 
 
-def _voters(cluster: ClusterState) -> str:
+def _voters(cluster: ClusterState, silent_servers: Sequence[str]) -> str:
+    """Return the numbers of voters. Name the dead servers that are not among them, or the numbers would seem wrong."""
     quorum = cluster.quorum
     if quorum is None:
         return ""
-    return f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
-
-
-def _nodes(nodes: JudgedNodes) -> str:
-    """Return the number of nodes by status, and the names of the nodes that went down without a drain."""
-    # The counts are split by eligibility, which the page does not show.
-    counts = nodes.answer.counts
-    numbers = {status: counts[status, True] + counts[status, False] for status in NODE_STATUSES}
-    text = ", ".join(f"{number} {status}" for status, number in numbers.items() if number)
-    lost = [judged.node.name for judged in nodes.with_condition(NodeCondition.LOST)]
-    if lost:
-        text += f"; not drained: {format_list(lost)}"
-    return text
+    numbers = f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
+    removed = [name for name in silent_servers if name not in quorum.names.values()]
+    return f"{numbers}; not a voter: {format_list(removed)}" if removed else numbers
 
 
 def _count_ready(counts: Mapping[AgentState, int] | None) -> ReadyCount | None:
@@ -180,6 +173,7 @@ def agent_row(
         is_leader=is_leader,
         quorum=quorum.reason,
         is_safe_to_stop=quorum.ok,
+        is_silent=is_silent(evaluation),
         problems=problems,
         last_answer=_last_answer(snapshot, now),
         last_failure=_last_failure(snapshot, now),

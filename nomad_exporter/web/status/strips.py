@@ -14,7 +14,7 @@ from nomad_exporter.changes.timeline import LEVELS, UNSEEN, Timeline
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.times import span_text
+from nomad_exporter.web.status.times import duration_text
 
 ToneLabels = tuple[str, ...]
 """A word for each tone, in the order of ``Tone``."""
@@ -111,7 +111,4 @@ def _bars(tones: Sequence[Tone | None]) -> Iterator[Bar]:
 def _duration(timeline: Timeline, now: Instant) -> str:
     if timeline.since is None:
         return ""
-    duration = span_text(now.since(timeline.since))
-    if timeline.has_known_beginning:
-        return f"for {duration}"
-    return f"for over {duration}"  # The state began before the exporter saw it.
+    return duration_text(now.since(timeline.since), is_exact=timeline.has_known_beginning)

@@ -42,3 +42,12 @@ def span_text(seconds: float) -> str:
     if seconds < 2 * _DAY:
         return durations.text(seconds // _MINUTE * _MINUTE)
     return f"{seconds // _DAY:.0f} days"
+
+
+def duration_text(seconds: float, *, is_exact: bool) -> str:
+    """Say how long a state has lasted, as in ``for 12m``. It is not exact if it began before the exporter saw it."""
+    span = span_text(seconds)
+    if is_exact:
+        return f"for {span}"
+    # Minutes are rounded down, so "over" is true of them. Of a few seconds, it would sound like a measurement.
+    return f"for at least {span}" if seconds < _MINUTE else f"for over {span}"

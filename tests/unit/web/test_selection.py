@@ -6,13 +6,13 @@ import pytest
 
 from nomad_exporter.server.http import HTTPError
 from nomad_exporter.web.selection import select_agent, select_agents
-from tests.support.pages import fleet, get, site_of
+from tests.support.pages import NOW, fleet, get, site_of
 
 FLEET = site_of(fleet("a1", "a2", "a3"))
 
 
 def names(target: str) -> list[str]:
-    return [entry.snapshot.agent.name for entry in select_agents(FLEET, get(target))]
+    return [entry.snapshot.agent.name for entry in select_agents(FLEET, get(target), NOW)]
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ def test_named_agents_or_all_are_selected(target: str, agents: list[str]) -> Non
 )
 def test_unknown_name_is_404_with_the_known_names(target: str, line: str) -> None:
     with pytest.raises(HTTPError) as raised:
-        select_agents(FLEET, get(target))
+        select_agents(FLEET, get(target), NOW)
 
     assert (raised.value.status_code, raised.value.detail) == (404, line)
 
@@ -50,24 +50,24 @@ def test_number_of_known_names_in_an_error_is_limited(number: int, end: str) -> 
     known = [f"n{index}" for index in range(number)]
 
     with pytest.raises(HTTPError) as raised:
-        select_agents(site_of(fleet(*known)), get("/metrics?agent=b1"))
+        select_agents(site_of(fleet(*known)), get("/metrics?agent=b1"), NOW)
 
     listed = ", ".join(known[:19])
     assert raised.value.detail == f"unknown agent 'b1' (known: {listed}, {end}"
 
 
 def test_only_agent_is_selected_without_a_name() -> None:
-    assert select_agent(site_of(fleet("a1")), get("/health")).snapshot.agent.name == "a1"
+    assert select_agent(site_of(fleet("a1")), get("/health"), NOW).snapshot.agent.name == "a1"
 
 
 def test_agent_is_selected_by_name() -> None:
-    assert select_agent(FLEET, get("/health?agent=a2")).snapshot.agent.name == "a2"
+    assert select_agent(FLEET, get("/health?agent=a2"), NOW).snapshot.agent.name == "a2"
 
 
 @pytest.mark.parametrize("target", ["/health", "/health?agent=a1&agent=a2"])
 def test_ambiguous_selection_is_400_with_the_known_names(target: str) -> None:
     with pytest.raises(HTTPError) as raised:
-        select_agent(FLEET, get(target))
+        select_agent(FLEET, get(target), NOW)
 
     assert (raised.value.status_code, raised.value.detail) == (
         400,
@@ -77,6 +77,6 @@ def test_ambiguous_selection_is_400_with_the_known_names(target: str) -> None:
 
 def test_unknown_name_of_one_agent_is_404() -> None:
     with pytest.raises(HTTPError) as raised:
-        select_agent(FLEET, get("/health?agent=b1"))
+        select_agent(FLEET, get("/health?agent=b1"), NOW)
 
     assert raised.value.status_code == 404

@@ -19,14 +19,14 @@ def with_dead(number: int, voters: int = 3) -> Fleet:
 @pytest.mark.parametrize(
     ("fleet", "headline"),
     [
-        (cluster(3), "prod works"),
-        (cluster(1), "prod works"),
-        (with_dead(1, voters=5), "prod works without s5"),
-        (with_dead(1), "prod: no other server may stop"),
-        (with_dead(2), "prod has no quorum: 1 of 3 servers responds"),
-        (with_dead(3), "prod has no quorum: 0 of 3 servers respond"),
-        ({name: leaderless(each) for name, each in cluster(3).items()}, "prod has no leader"),
-        (cluster(3, monitor=[1]), "prod: unknown whether a server may stop"),
+        (cluster(3), "Cluster prod works"),
+        (cluster(1), "Cluster prod works"),
+        (with_dead(1, voters=5), "Cluster prod works without s5"),
+        (with_dead(1), "Cluster prod cannot lose a server"),
+        (with_dead(2), "Cluster prod has no quorum: s2, s3 do not respond"),
+        (with_dead(3), "Cluster prod has no quorum: s1, s2, s3 do not respond"),
+        ({name: leaderless(each) for name, each in cluster(3).items()}, "Cluster prod has no known leader"),
+        (cluster(3, monitor=[1]), "It is unknown whether cluster prod can lose a server"),
         ({"c1": client("c1")}, ""),
     ],
 )

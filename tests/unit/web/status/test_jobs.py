@@ -69,8 +69,9 @@ def html_text(*regions: RegionJobs, target: str = "/") -> str:
 def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
     region = read(given_up(), after=read(service("shop/payments"), ago=900), ago=250)
 
-    row, remedy, summary, agent = page_of(region).splitlines()[:4]
+    headline, row, remedy, summary, agent = page_of(region).splitlines()[:5]
 
+    assert headline == "Status: critical: shop/payments is down"
     assert row == "Job shop/payments: down: 0 of 2 running for 4m; Nomad has given up"
     assert remedy.endswith("nomad job status -namespace=shop payments")
     assert summary == "Jobs of default/global: 1 job in the namespace shop: 1 needs attention"
@@ -81,7 +82,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
 
 
 def test_age_at_the_first_read_is_a_lower_bound() -> None:
-    assert "0 of 2 running for at least 4m;" in page_of(read(given_up(), ago=250))
+    assert "0 of 2 running for over 4m;" in page_of(read(given_up(), ago=250))
 
 
 def test_failed_starts_do_not_reset_the_age_of_an_outage() -> None:
@@ -222,7 +223,9 @@ def test_gap_has_its_cause_and_its_remedy(reason: GapReason) -> None:
 
 
 def test_jobs_without_a_problem_follow_the_agents_in_the_text() -> None:
-    assert page_of(read(service())).startswith("OK a1 ready: The client is ready.\n\nJobs of default/global: 1 job ")
+    _, after_headline = page_of(read(service())).split("\n", 1)
+
+    assert after_headline.startswith("OK a1 ready: The client is ready.\n\nJobs of default/global: 1 job ")
 
 
 def test_cluster_filter_selects_jobs_and_the_page_of_an_agent_has_none() -> None:
@@ -248,9 +251,9 @@ def overview_of(fleet: Fleet, regions: Sequence[RegionJobs]) -> Overview:
 @pytest.mark.parametrize(
     ("regions", "tone", "headline"),
     [
-        ([read(service(), deploying(name="shop/api"))], Tone.OK, "default/global works"),
-        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, "default/global works"),
-        ([gap(GapReason.NOT_MONITORED)], Tone.OK, "default/global works; jobs are not monitored"),
+        ([read(service(), deploying(name="shop/api"))], Tone.OK, "Cluster default/global works"),
+        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, "Cluster default/global works"),
+        ([gap(GapReason.NOT_MONITORED)], Tone.OK, "Cluster default/global works; jobs are not monitored"),
         ([gap(GapReason.UNREAD)], Tone.UNKNOWN, "The state of jobs is unknown"),
         ([read(), gap(GapReason.OUTDATED, WEST)], Tone.UNKNOWN, "The state of jobs in default/west is unknown"),
         ([read(unread(), service("shop/api"))], Tone.UNKNOWN, "The state of 1 job is unknown"),
@@ -278,9 +281,9 @@ def test_headline_of_a_working_cluster(regions: list[RegionJobs], tone: Tone, he
 @pytest.mark.parametrize(
     ("voters", "lost", "headline"),
     [
-        (3, ["s2", "s3"], "default/global has no quorum: 1 of 3 servers responds"),
-        (3, ["s3"], "default/global: no other server may stop; shop/payments is down"),
-        (5, ["s5"], "default/global works without s5; shop/payments is down"),
+        (3, ["s2", "s3"], "Cluster default/global has no quorum: s2, s3 do not respond"),
+        (3, ["s3"], "Cluster default/global cannot lose another server: s3 does not respond; shop/payments is down"),
+        (5, ["s5"], "Cluster default/global works without s5; shop/payments is down"),
         (3, ["c1"], "1 agent is not ready; shop/payments is down"),
     ],
 )

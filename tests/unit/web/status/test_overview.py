@@ -257,13 +257,16 @@ def test_planned_lack_of_tolerance_is_no_problem() -> None:
     single = [recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)]
     line = cluster(*single)
 
-    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, "default/global works")
+    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, "Cluster default/global works")
 
 
 def test_headline_is_the_news_of_the_cluster() -> None:
     overview = overview_of(store_of(*SERVER, *DEAD))
 
-    assert (overview.headline, overview.summary) == ("default/global has no leader", "0 of 1 agents ready")
+    assert (overview.headline, overview.summary) == (
+        "Cluster default/global has no known leader",
+        "0 of 1 agents ready",
+    )
 
 
 def test_headline_without_servers_is_about_the_agents() -> None:
@@ -284,7 +287,7 @@ def test_headline_of_several_clusters_has_the_worst_and_counts_the_others() -> N
     assert headline(works, ready=1) == "prod works"
     assert headline(works, works, ready=2) == "All 2 clusters work"
     assert headline(first, works) == "east has no leader"
-    assert headline(first, second, works) == "east has no leader; 1 more with problems"
+    assert headline(first, second, works) == "east has no leader; 1 more cluster with problems"
     assert headline(works, not_live=2, ready=3) == "prod works, but 2 agents are not live"
 
 

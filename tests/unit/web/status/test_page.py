@@ -77,14 +77,17 @@ def mixed() -> Store[Rendered]:
 def test_page_begins_with_what_is_wrong() -> None:
     page = page_of(mixed())
 
-    assert "<title>✖ default/global has no leader</title>" in page
-    assert "✖ default/global has no leader for over 0s; 1 of 2 agents ready 2026-11-24 06:00:00Z" in text_of(page)
+    assert "<title>✖ Cluster default/global has no known leader</title>" in page
+    assert (
+        "✖ Cluster default/global has no known leader for at least 0s; 1 of 2 agents ready 2026-11-24 06:00:00Z"
+        in text_of(page)
+    )
 
 
 def test_cluster_has_one_line() -> None:
     text = text_of(page_of(store_of(*LEADER)))
 
-    assert "default/global ? unknown Last hour: unknown 1m for over 0s a1 1 of 3 healthy, 2 needed" in text
+    assert "default/global ? unknown Last hour: unknown 1m for at least 0s a1 1 of 3 healthy, 2 needed" in text
 
 
 def test_cluster_of_clients_has_no_leader() -> None:
@@ -94,7 +97,9 @@ def test_cluster_of_clients_has_no_leader() -> None:
 def test_agent_has_one_line() -> None:
     text = text_of(page_of(store_of(*LEADER)))
 
-    assert "✔ ready 1 agent a1 Last hour: ready 1m for over 0s leader 2.0.5 no: insufficient_evidence 0s ago" in text
+    assert (
+        "✔ ready 1 agent a1 Last hour: ready 1m for at least 0s leader 2.0.5 no: insufficient_evidence 0s ago" in text
+    )
 
 
 def test_dead_agent_has_reason_and_remedy() -> None:
@@ -102,8 +107,8 @@ def test_dead_agent_has_reason_and_remedy() -> None:
 
     assert "✖ not live unresponsive 1 agent Check the agent's process (systemctl status nomad)" in text
     assert (
-        "s1 Last hour: not live 1m for over 0s server 2.0.5 No response to the last 3 polls (connection refused). no: "
-        in text
+        "s1 Last hour: not live 1m for at least 0s server 2.0.5 No response to the last 3 polls (connection refused). "
+        "no: " in text
     )
     assert "0s ago refused 0s ago" in text
 
@@ -119,7 +124,7 @@ def test_agents_of_several_clusters_have_their_cluster() -> None:
         for reading in CLIENT:
             store.record(each, reading)
 
-    assert "c1 C1/global Last hour: ready 1m for over 0s client 2.0.5" in text_of(page_of(store))
+    assert "c1 C1/global Last hour: ready 1m for at least 0s client 2.0.5" in text_of(page_of(store))
 
 
 def test_page_without_agents_says_so() -> None:

@@ -31,7 +31,7 @@ def block_of(store: Store[Rendered], title: str = "") -> list[str]:
 
 @pytest.mark.parametrize("accept", ["*/*", "", "application/json", "text/plain"])
 def test_clients_other_than_browsers_receive_lines(accept: str) -> None:
-    assert lines_of(store_of(*CLIENT), accept=accept)[0] == "OK a1 ready: The client is ready."
+    assert lines_of(store_of(*CLIENT), accept=accept)[1] == "OK a1 ready: The client is ready."
 
 
 @pytest.mark.parametrize("accept", ["text/html", "text/html,application/xhtml+xml,*/*;q=0.8"])
@@ -42,10 +42,11 @@ def test_browsers_receive_html(accept: str) -> None:
     assert response.headers["Vary"] == "Accept"
 
 
-def test_cluster_has_the_first_line() -> None:
-    first, *_ = lines_of(store_of(*LEADER))
+def test_headline_comes_first_and_does_not_pass_for_the_line_of_the_cluster() -> None:
+    headline, cluster, *_ = lines_of(store_of(*LEADER, failed(HEALTH)))
 
-    assert first.startswith("Cluster default/global: ")
+    assert headline == "Status: critical: Cluster default/global has no known leader"
+    assert cluster.startswith("Cluster default/global: no_leader: ")
 
 
 def test_worst_agent_comes_first_and_remedies_last() -> None:
@@ -54,7 +55,7 @@ def test_worst_agent_comes_first_and_remedies_last() -> None:
         store.record(agent("c1"), reading)
     for source in (HEALTH, SELF, MEMBERS):
         store.record(agent("c2"), failed(source))
-    *lines, remedy, other = [line for line in block_of(store) if "default/" not in line]
+    _, *lines, remedy, other = [line for line in block_of(store) if "default/" not in line]
 
     assert [line.split(" ready: ")[0] for line in lines] == ["CRITICAL c2", "UNKNOWN c3", "OK c1"]
     assert remedy.startswith("  Remedy for c2: ")
@@ -70,15 +71,16 @@ def test_rejected_token_is_unknown_as_in_a_check() -> None:
 def test_text_selects_agents() -> None:
     store = fleet("c1", "c2")
 
-    assert lines_of(store, "/?agent=c2")[0].startswith("UNKNOWN c2 ready: ")
+    assert lines_of(store, "/?agent=c2")[1].startswith("UNKNOWN c2 ready: ")
     assert handle(site_of(store), get("/?agent=c3"), NOW).status_code == 404
 
 
 def test_remedy_of_the_cluster_comes_before_the_agents() -> None:
-    first, remedy, servers, agent_line, *_ = lines_of(store_of(*LEADER))
+    _, first, remedy, nodes, servers, agent_line, *_ = lines_of(store_of(*LEADER))
 
     assert first.startswith("Cluster default/global: unknown: 1 of 3 voters healthy, 2 needed")
     assert remedy.startswith("  Remedy for default/global: ")
+    assert nodes == "  Nodes of default/global: unknown"
     assert servers == "  Leader of default/global: a1; safe to stop, one at a time: none"
     assert agent_line == "OK a1 ready: The server is ready."
 
@@ -90,7 +92,7 @@ def test_strips_are_of_clusters_and_of_agents_with_trouble() -> None:
         store.record(agent("c2"), reading)
     store.record(agent("c2"), failed(HEALTH))
 
-    assert block_of(store, "Last hour")[1:] == [f"  [{'!':>30}] c2 not ready for over 0s"]
+    assert block_of(store, "Last hour")[1:] == [f"  [{'!':>30}] c2 not ready for at least 0s"]
 
 
 def test_single_agent_has_its_values() -> None:

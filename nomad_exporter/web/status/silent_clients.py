@@ -1,0 +1,125 @@
+"""Clients that do not respond to polls, and what the list of nodes says about the reason.
+
+A poll cannot tell a dead client from a client behind NAT, or from a spot machine that was replaced. The servers can.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from enum import StrEnum
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.verdicts.nodes.conditions import MISSING, NodeCondition
+from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.web.status.node_regions import RUNNING
+
+NOTICE_SECONDS = 360.0
+"""How long the servers may list a dead client as ready. After an election, they wait five minutes for its heartbeat."""
+
+
+class Silence(StrEnum):
+    """Why a client does not respond."""
+
+    MISSING = "missing"
+    """Its node is lost or disconnected."""
+    UNREACHABLE = "unreachable"
+    """Its node sends heartbeats, so only the exporter cannot reach the client."""
+    REPLACED = "replaced"
+    DRAINED = "drained"
+
+
+RETIRED = frozenset({Silence.REPLACED, Silence.DRAINED})
+"""The clients that nobody expects back. They are no fault."""
+
+Silences = Mapping[AgentKey, Silence]
+"""The clients that do not respond, and whose nodes explain why."""
+
+_POLLING_ENDS = "The exporter stops polling a client 15 minutes after the servers list it as down."
+
+_REMEDIES: Mapping[Silence, str] = {
+    Silence.UNREACHABLE: (
+        "The servers list these clients as ready, but the exporter cannot reach their HTTP API. Do not restart them. "
+        "Check the firewall and advertise.http. If they are behind NAT, exclude them with --nomad.discover-filter. "
+        "Their nodes are monitored anyway."
+    ),
+    Silence.REPLACED: f"Nothing needs to be done, because new nodes have replaced these clients. {_POLLING_ENDS}",
+    Silence.DRAINED: f"Nothing needs to be done, because these clients were drained. {_POLLING_ENDS}",
+}
+
+
+def node_id_of(snapshot: Snapshot) -> str:
+    """Return the node ID of an agent. Empty if the agent is no client, or if its ID is not known."""
+    if snapshot.agent.is_discovered and snapshot.agent.is_client:
+        return snapshot.agent.id
+    answer = snapshot[SELF].answer
+    return answer.node_id if answer else ""
+
+
+def find_silences(evaluations: Iterable[Evaluation], nodes: Mapping[RegionKey, JudgedNodes], now: Instant) -> Silences:
+    """Return why clients do not respond, as far as the ``nodes`` of their regions explain it."""
+    silent = [evaluation.snapshot for evaluation in evaluations if _is_silent_client(evaluation)]
+    if not silent:
+        return {}
+    conditions = {
+        (region.cluster, judged.node.id): judged.condition for region in nodes for judged in nodes[region].nodes
+    }
+    silences = {}
+    for snapshot in silent:
+        condition = conditions.get((snapshot.agent.cluster, node_id_of(snapshot)))
+        silence = _explain(snapshot, condition, now)
+        if silence:
+            silences[snapshot.agent.key] = silence
+    return silences
+
+
+def _is_silent_client(evaluation: Evaluation) -> bool:
+    """Return whether an agent does not respond, and is only a client. The quorum may depend on any other agent."""
+    return evaluation.snapshot.known_roles == {Role.CLIENT} and is_silent(evaluation)
+
+
+def is_silent(evaluation: Evaluation) -> bool:
+    """Return whether an agent is not live or not ready because it does not respond."""
+    return any(verdict.reason is VerdictReason.UNRESPONSIVE for verdict in evaluation.verdicts.values())
+
+
+def _explain(snapshot: Snapshot, condition: NodeCondition | None, now: Instant) -> Silence | None:
+    if condition in MISSING:
+        return Silence.MISSING
+    # A listed client is polled until somebody removes it from the configuration, so its silence stays a fault.
+    if not snapshot.agent.is_discovered:
+        return None
+    if condition is NodeCondition.REPLACED:
+        return Silence.REPLACED
+    if condition is NodeCondition.DRAINED:
+        return Silence.DRAINED
+    may_have_just_died = snapshot[HEALTH].age(now) <= NOTICE_SECONDS
+    if condition in RUNNING and not may_have_just_died:
+        return Silence.UNREACHABLE
+    return None
+
+
+def without_retired(evaluations: Iterable[Evaluation], silences: Silences) -> list[Evaluation]:
+    """Return the evaluations of all agents except the clients that were replaced or drained."""
+    return [evaluation for evaluation in evaluations if silences.get(evaluation.snapshot.agent.key) not in RETIRED]
+
+
+def with_remedies(evaluations: Sequence[Evaluation], silences: Silences) -> list[Evaluation]:
+    """Return the evaluations with the remedy that fits the silence of each client. All answers and reasons stay."""
+    return [_with_remedy(evaluation, silences.get(evaluation.snapshot.agent.key)) for evaluation in evaluations]
+
+
+def _with_remedy(evaluation: Evaluation, silence: Silence | None) -> Evaluation:
+    if silence is None or silence not in _REMEDIES:
+        return evaluation
+    verdicts = dict(evaluation.verdicts)
+    for question, verdict in evaluation.verdicts.items():
+        if verdict.reason is VerdictReason.UNRESPONSIVE:
+            verdicts[question] = replace(verdict, own_remedy=_REMEDIES[silence])
+    return evaluation._replace(verdicts=verdicts)
