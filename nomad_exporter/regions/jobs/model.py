@@ -100,6 +100,7 @@ class DeploymentStatus(StrEnum):
 class Deployment(Struct, frozen=True, kw_only=True, gc=False):
     """The deployment of a job's current version, or the deployment from which the job was rolled back."""
 
+    id: str = ""
     status: DeploymentStatus
     version: int
     """The version of the job that is deployed."""

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
 from typing import NamedTuple
 
 from nomad_exporter.regions.jobs.model import JobKey
+from nomad_exporter.verdicts.jobs.remedy import JobRemedy
 from nomad_exporter.verdicts.jobs.states import JOB_STATES, Condition, JobState
-from nomad_exporter.verdicts.jobs.texts import job_command, with_first_look
 from nomad_exporter.verdicts.jobs.verdict import JobVerdict
-
-_ACTIONS: Mapping[JobState, str] = {JobState.AWAITING_PROMOTION: "promote", JobState.OVERDUE: "periodic force"}
-"""The states whose advice leads up to another subcommand of ``nomad job`` than ``status``."""
 
 
 class Diagnosis(NamedTuple):
@@ -32,6 +28,7 @@ def build_verdict(
     *,
     condition: Condition | None = None,
     advice: str = "",
+    deployment_id: str = "",
     valid_until: float = math.inf,
 ) -> JobVerdict:
     """Return a verdict with the remedy of its state, whose command is about the job or the run ``key``.
@@ -39,19 +36,12 @@ def build_verdict(
     Without a ``condition``, the verdict has the mildest condition of its state. Without ``advice``, the remedy
     begins with the general advice of the state.
     """
+    advice = advice or JOB_STATES[state].advice
     return JobVerdict(
         state=state,
         condition=condition or JOB_STATES[state].conditions[-1],
         finding=finding,
         cause=cause,
-        remedy=_remedy(state, key, advice or JOB_STATES[state].advice),
+        next_step=JobRemedy(state, key, advice, deployment_id) if advice else None,
         valid_until=valid_until,
     )
-
-
-def _remedy(state: JobState, key: JobKey, advice: str) -> str:
-    if not advice:
-        return ""
-    if state in _ACTIONS:
-        return f"{advice} {job_command(_ACTIONS[state], key)}"
-    return with_first_look(advice, key)

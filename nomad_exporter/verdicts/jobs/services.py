@@ -73,6 +73,7 @@ def judge_service(job: Job, now: float) -> JobVerdict:
         cause,
         condition=condition,
         advice=advice,
+        deployment_id=job.deployment.id if job.deployment else "",
         valid_until=next_change(job.deployment, now),
     )
 

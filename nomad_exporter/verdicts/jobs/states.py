@@ -69,7 +69,7 @@ class StateRow:
     """The conditions that a job in this state can have."""
     meaning: str
     advice: str = ""
-    """The beginning of the remedy, to which a verdict adds a command. Empty if there is nothing to do."""
+    """The beginning of the remedy, as ``JobRemedy.advice`` describes it. Empty if there is nothing to do."""
 
 
 _OK = (Condition.OK,)
@@ -97,7 +97,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.DEPLOYMENT_PAUSED: StateRow(
         _OK,
         "The job runs, and somebody has paused its deployment.",
-        "Resume the deployment (nomad deployment resume), or end it (nomad deployment fail).",
+        "Resume the deployment ({resume}), or end it ({fail}).",
     ),
     JobState.ROLLED_BACK: StateRow(
         _OK,
@@ -132,7 +132,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.DISCONNECTED: StateRow(
         _BY_COUNTS,
         "Allocations are on a disconnected client, and no replacement runs. They may still run there.",
-        "Check the client and its network (nomad node status). The allocations may still run there.",
+        "The allocations may still run. Find their client among the job's allocations, and check its network first.",
     ),
     JobState.NOT_RUNNING: StateRow(
         _DOWN,
@@ -171,12 +171,12 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _BY_COUNTS,
         "A deployment has not changed for its progress_deadline plus two minutes, or for twelve minutes if it has no "
         "deadline.",
-        "Find out what the deployment waits for. To end it, use nomad deployment fail.",
+        "Find out what the deployment waits for. If it cannot succeed, end it ({fail}).",
     ),
     JobState.DEPLOYMENT_FAILED: StateRow(
         _BY_COUNTS,
         "A deployment has failed. The job was not reverted, or the canaries of the revert wait for promotion.",
-        "Nomad does not continue the deployment. Submit a fixed version, or revert the job (nomad job revert).",
+        "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version.",
     ),
     JobState.FAILED: StateRow(
         _FAULTY,

@@ -1,15 +1,12 @@
-"""The pieces of which the texts about jobs are made: commands, times, counts and reasons for failed placements."""
+"""The pieces of which the texts about jobs are made: times, counts and reasons for failed placements."""
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_list, printable
-from nomad_exporter.regions.jobs.model import Group, Job, JobKey, PlacementReason
-
-_FIRST_LOOK = " First look: "
+from nomad_exporter.regions.jobs.model import Group, Job, PlacementReason
 
 PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
     PlacementReason.CPU: "no suitable client has enough free CPU",
@@ -25,25 +22,6 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
     PlacementReason.UNKNOWN: "the reason is not known",
 }
 """Why Nomad finds no client, as a fragment."""
-
-
-def job_command(subcommand: str, key: JobKey) -> str:
-    """Return ``nomad job SUBCOMMAND`` for a job, quoted for a shell."""
-    arguments = [f"-namespace={key.namespace}"]
-    if key.id.startswith("-"):
-        arguments.append("--")
-    arguments.append(key.id)
-    return printable(f"nomad job {subcommand} {shlex.join(arguments)}")
-
-
-def with_first_look(advice: str, key: JobKey) -> str:
-    """Return a remedy that ends with the command that shows the job. No full stop follows, which would be pasted."""
-    return f"{advice}{_FIRST_LOOK}{job_command('status', key)}"
-
-
-def without_first_look(remedy: str) -> str:
-    """Return the advice of a remedy, which jobs in the same state have in common."""
-    return remedy.partition(_FIRST_LOOK)[0]
 
 
 def format_time(timestamp: float) -> str:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.regions.jobs.model import Job, JobKey, Jobs
+from nomad_exporter.verdicts.jobs.remedy import JobRemedy
 from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.jobs.tally import Tally
 from nomad_exporter.verdicts.jobs.texts import join_causes
@@ -23,8 +24,8 @@ class JobVerdict:
     """What was measured, as a fragment without the job's name: ``0 of 2 running``."""
     cause: str = ""
     """Why that is so, as a fragment: ``Nomad has given up``. Empty if there is nothing to add."""
-    remedy: str = ""
-    """What to do, in sentences, with a command that is ready to paste. Empty if there is nothing to do."""
+    next_step: JobRemedy | None = None
+    """What to do. None if there is nothing to do."""
     due: float | None = None
     """When the next launch of a periodic job is due, as a Unix timestamp. It is in the past if it was missed."""
     valid_until: float = math.inf
@@ -39,6 +40,15 @@ class JobVerdict:
     def summary(self) -> str:
         """The finding and the cause, as a fragment: ``0 of 2 running; Nomad has given up``."""
         return join_causes(self.finding, self.cause)
+
+    @property
+    def remedy(self) -> str:
+        """What to do, in sentences, with a command that is ready to paste. Empty if there is nothing to do."""
+        return self.remedy_in(region="")
+
+    def remedy_in(self, region: str) -> str:
+        """Return the ``remedy`` with commands that name the job's region, unless ``region`` is empty."""
+        return self.next_step.text(region) if self.next_step else ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -58,15 +58,15 @@ class JobRow:
         return f"{self.name} in {self.region}" if self.region else self.name
 
 
-def job_row(judged: JudgedJob, region: str, now: Instant) -> JobRow:
-    """Return the row of a job in the region that the page calls ``region``."""
+def job_row(judged: JudgedJob, region: str, region_option: str, now: Instant) -> JobRow:
+    """Return the row of a job in the region that the page calls ``region``, and commands ``region_option``."""
     return JobRow(
         name=str(judged.job.key),
         region=region,
         condition=judged.verdict.condition,
         is_critical=judged.is_critical,
         message=_message(judged, now),
-        remedy=judged.verdict.remedy,
+        remedy=judged.verdict.remedy_in(region_option),
     )
 
 

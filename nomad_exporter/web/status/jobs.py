@@ -112,10 +112,11 @@ NO_JOBS = JobsOverview()
 
 
 class _RegionalJob(NamedTuple):
-    """A job, and the name that its row gives to its region."""
+    """A job, and the names that its row and its commands give to its region. An empty name is left out."""
 
     judged: JudgedJob
     region: str
+    region_option: str
 
 
 def build_jobs_overview(regions: Sequence[RegionJobs], now: Instant, *, has_all_rows: bool = False) -> JobsOverview:
@@ -123,13 +124,16 @@ def build_jobs_overview(regions: Sequence[RegionJobs], now: Instant, *, has_all_
     problems: list[_RegionalJob] = []
     deployments: list[_RegionalJob] = []
     unread = 0
+    has_several_names = len({entry.region.name for entry in regions}) > 1
     for entry in regions:
         known = entry.known
         if not isinstance(known, JudgedJobs):
             continue
         name = region_name(entry.region) if len(regions) > 1 else ""
-        problems += [_RegionalJob(job, name) for job in known.not_ok if job.verdict.condition in _HEADLINE_WORDS]
-        deployments += [_RegionalJob(job, name) for job in _find_deployments(known)]
+        option = entry.region.name if has_several_names else ""
+        needing_attention = (job for job in known.not_ok if job.verdict.condition in _HEADLINE_WORDS)
+        problems += [_RegionalJob(job, name, option) for job in needing_attention]
+        deployments += [_RegionalJob(job, name, option) for job in _find_deployments(known)]
         unread += known.counts[Condition.UNKNOWN]
     limit = MAX_ALL_JOBS if has_all_rows else MAX_JOBS
     return JobsOverview(
@@ -154,4 +158,5 @@ def _deployment_rank(job: _RegionalJob) -> int:
 
 
 def _job_list(shown: Sequence[_RegionalJob], total: int, now: Instant) -> JobList:
-    return JobList(tuple(job_row(job.judged, job.region, now) for job in shown), omitted=total - len(shown))
+    rows = tuple(job_row(job.judged, job.region, job.region_option, now) for job in shown)
+    return JobList(rows, omitted=total - len(shown))

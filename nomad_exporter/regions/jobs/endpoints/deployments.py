@@ -113,6 +113,7 @@ class _GroupState(Struct, gc=False, rename="pascal"):
 
 
 class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+    id: str = msgspec.field(name="ID", default="")
     namespace: str
     job_id: str = msgspec.field(name="JobID")
     status: str
@@ -167,6 +168,7 @@ def _expiry(failure: ListedDeployment) -> float:
 def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> ListedDeployment:
     groups = (entry.task_groups or {}).values()
     deployment = Deployment(
+        id=entry.id,
         status=_status(entry, groups),
         version=entry.job_version,
         wanted=sum(max(0, group.desired_total) for group in groups),

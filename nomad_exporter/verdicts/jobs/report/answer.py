@@ -68,7 +68,12 @@ def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsR
     if ambiguity:
         return JobsReport(answer=ambiguity, survey=survey, age=age)
     listed = named or _without_explained(survey)
-    jobs = _worst_first(job_entry(placed, with_region=survey.has_several_regions) for placed in listed)
+    # Without -region, a command is about the region of the agent that the user's CLI talks to.
+    with_region_option = bool(selection.region) or len({region.region.name for region in regions}) > 1
+    jobs = _worst_first(
+        job_entry(placed, with_region=survey.has_several_regions, with_region_option=with_region_option)
+        for placed in listed
+    )
     # A gap comes before the unread jobs, because it may be their cause.
     failing = _worst_first(entry for entry in (*_gap_entries(survey), *jobs) if not entry.ok)
     if not failing and not survey.total and (selection.job or selection.namespace):

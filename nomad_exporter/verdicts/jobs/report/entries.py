@@ -104,12 +104,15 @@ def gap_entry(region: RegionKey, gap: JobsGap) -> Entry:
     )
 
 
-def job_entry(placed: PlacedJob, *, with_region: bool) -> Entry:
-    """Return the entry about one job. A job that was stopped, scaled to 0 or disabled is a no."""
+def job_entry(placed: PlacedJob, *, with_region: bool, with_region_option: bool) -> Entry:
+    """Return the entry about one job. A job that was stopped, scaled to 0 or disabled is a no.
+
+    ``with_region`` adds the region to the job's name, and ``with_region_option`` adds it to the remedy's commands.
+    """
     verdict = placed.judged.verdict
     state = _check_state(placed.judged)
     reason: Reason = verdict.state
-    remedy = verdict.remedy or NO_REMEDY
+    remedy = verdict.remedy_in(placed.region.name if with_region_option else "") or NO_REMEDY
     if state is CheckState.OK:
         reason = VerdictReason.OK
     elif verdict.state in IDLE_STATES:

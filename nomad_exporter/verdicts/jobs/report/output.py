@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from nomad_exporter.base.text import MAX_KNOWN, format_list
+from nomad_exporter.verdicts.jobs.remedy import without_first_look
 from nomad_exporter.verdicts.jobs.report.answer import JobsReport
 from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES, Entry, deployment_details, job_labels
 from nomad_exporter.verdicts.jobs.report.survey import Survey
 from nomad_exporter.verdicts.jobs.states import Condition
-from nomad_exporter.verdicts.jobs.texts import without_first_look
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.verdicts.text_output import to_plain_text
 

@@ -109,3 +109,8 @@ def test_counts_that_have_drifted_below_zero_count_as_zero(server):
     server.deploy("web", "running", group={"DesiredTotal": -1, "HealthyAllocs": -1})
     deployment = server.read_job("web").deployment
     assert (deployment.wanted, deployment.healthy) == (0, 0)
+
+
+def test_deployment_has_its_id(server):
+    server.deploy("web", "paused", ID="d41d8cd9")
+    assert server.read_job("web").deployment.id == "d41d8cd9"
