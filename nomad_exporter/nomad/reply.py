@@ -20,6 +20,8 @@ class Reply:
     _: KW_ONLY
     has_sent_token: bool = field(default=True, compare=False)
     """Whether the request had an ACL token."""
+    has_sent_identity: bool = field(default=False, compare=False)
+    """Whether the token of the request was a workload identity."""
     compressed_size: int | None = field(default=None, compare=False)
     """The size of the body before it was decompressed, or None if the agent did not compress it."""
 

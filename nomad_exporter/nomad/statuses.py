@@ -47,6 +47,16 @@ ANONYMOUS_REMEDY = (
 )
 """The remedy if a request without a token is denied."""
 
+IDENTITY_REMEDY = (
+    "Before Nomad 1.11.1, a server does not accept a workload identity for /v1/agent/self, even if it is also a "
+    "client. Upgrade the server, or create an ACL token with the read-only policy in docs/security.md, and set "
+    "--nomad.token-file to a file with its Secret ID."
+)
+"""The remedy if a server takes a workload identity for a malformed Secret ID."""
+
+_NOT_A_SECRET_ID = b"uuid must be 36 characters"
+"""What Nomad's error contains, in lower case, if it has looked up a token that is no UUID as a Secret ID."""
+
 _SEARCHED_BYTES = 4096
 """How much of a body is searched for Nomad's errors."""
 
@@ -65,6 +75,9 @@ def classify_status(reply: Reply) -> Failure:
     if is_denied and not reply.has_sent_token:
         detail = f"HTTP {status}: permission denied, and no token is set"
         return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, remedy=ANONYMOUS_REMEDY)
+    if status == 500 and is_about_token and reply.has_sent_identity and _NOT_A_SECRET_ID in text:
+        detail = "HTTP 500: the token is a workload identity, which this server cannot read"
+        return Failure(FailureReason.UNAUTHORIZED, detail, remedy=IDENTITY_REMEDY)
     if is_denied or (status == 500 and is_about_token):
         detail = f"HTTP {status}: token rejected, or without permission"
         return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body)

@@ -27,6 +27,7 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.token_validity import is_identity
 
 _HEADERS = {
     "User-Agent": f"nomad-exporter/{__version__}",
@@ -167,6 +168,7 @@ class Transport:
             response.content,
             response.headers,
             has_sent_token=bool(token),
+            has_sent_identity=is_identity(Secret(token or "")),
             # Tests that mock the adapter with the package "responses" get a requests.Response, which lacks this field.
             compressed_size=getattr(response, "compressed_size", None),
         )

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.base.clock import now
-from nomad_exporter.nomad.agent import Agent, Credentials, Tls
+from nomad_exporter.nomad.agent import Agent, Credentials, Secret, Tls
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
@@ -18,6 +18,7 @@ from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentia
 from tests.support.waiting import PATIENCE
 
 DENYING = "2.0.5/acl/anonymous"
+IDENTITY = "eyJhbGciOiJub25lIn0.eyJpYXQiOjF9.c2ln"
 
 
 def failure_of(agent: Agent) -> Failure:
@@ -42,6 +43,25 @@ def test_denial_with_a_token_is_about_that_token() -> None:
 
     assert failure.detail == "HTTP 403: token rejected, or without permission"
     assert failure_remedy(failure) == FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
+
+
+@pytest.mark.parametrize(
+    ("situation", "token", "cause", "advice"),
+    [
+        ("1.10.5/acl/malformed", IDENTITY, "a workload identity, which this server cannot read", "Before Nomad 1.11.1"),
+        ("1.10.5/acl/malformed", "no-uuid", "token rejected", "Check that the token exists"),
+        (DENYING, IDENTITY, "token rejected", "Check that the token exists"),
+    ],
+)
+def test_version_is_blamed_only_if_a_server_takes_an_identity_for_a_secret_id(
+    situation: str, token: str, cause: str, advice: str
+) -> None:
+    with RecordedAgent(situation) as recorded:
+        failure = failure_of(Agent("s1", recorded.address, Credentials(Secret(token))))
+
+    assert failure.reason is FailureReason.UNAUTHORIZED
+    assert cause in failure.detail
+    assert failure_remedy(failure).startswith(advice)
 
 
 @pytest.mark.parametrize("name", ["client.global.nomad", "server.east.nomad"])
