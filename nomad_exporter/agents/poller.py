@@ -15,7 +15,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.nomad.agent import Agent, RegionKey, Secret
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
@@ -106,7 +106,10 @@ def poll(
 
 def log_poll(agent: Agent, reading: Reading[Any]) -> None:
     """Write the debug line about one poll."""
-    _log.debug("polled", agent=agent.name, source=reading.source, seconds=f"{reading.seconds:.3f}", bytes=reading.size)
+    fields: dict[str, Any] = {"source": reading.source, "seconds": f"{reading.seconds:.3f}", "bytes": reading.size}
+    if agent.cluster != DEFAULT_CLUSTER:
+        fields["nomad_cluster"] = agent.cluster
+    _log.debug("polled", agent=agent.name, **fields)
 
 
 def has_hung(reading: Reading[Any], timeout: float) -> bool:

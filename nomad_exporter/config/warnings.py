@@ -26,7 +26,7 @@ from nomad_exporter.config.settings import (
     former_warning,
 )
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nomad.agent import Address, Agent, Credentials
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, shared_names, unique_name
 
 _VARIABLE_TO_SET: Mapping[str, str] = {
     FILE_VARIABLE: FILE_VARIABLE,
@@ -119,15 +119,16 @@ def about_listed_agents(listed: Sequence[AgentEntries], agents: Sequence[Agent])
 def about_exposed_credentials(agents: Sequence[Agent], seeds: Sequence[Seed]) -> Iterator[str]:
     """Yield a warning for each way in which a stranger could obtain the token or the password of some agents."""
     unlisted_seeds = [seed.agent for seed in seeds if seed.agent not in agents]
+    shared = shared_names((*agents, *unlisted_seeds))
     unencrypted = []
     unverified = []
     for agent in (*agents, *unlisted_seeds):
         if agent.credentials == Credentials():
             continue
         if agent.address.scheme == "http" and not agent.address.is_local:
-            unencrypted.append(agent.name)
+            unencrypted.append(unique_name(agent.key, shared))
         if agent.address.scheme == "https" and agent.tls.skip_verify:
-            unverified.append(agent.name)
+            unverified.append(unique_name(agent.key, shared))
     if unencrypted:
         yield f"token or password for {format_list(unencrypted)} is sent over plain HTTP to another machine; use https"
     if unverified:

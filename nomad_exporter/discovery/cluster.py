@@ -87,12 +87,13 @@ class Discovery:
 
     @property
     def refused_agents(self) -> list[tuple[DiscoveredAgent, Refusal]]:
-        """The agents that are not contacted, each with the reason."""
+        """The agents that are not contacted, each under its label ``agent`` and with the reason."""
         refused = []
-        for region in self.regions.values():
+        for region_name, region in self.regions.items():
             for agent, admission in region.admissions.items():
                 if isinstance(admission, Refusal):
-                    refused.append((agent, admission))
+                    name = self.agent_name(agent.name, region_name)
+                    refused.append((agent._replace(name=name), admission))
         return refused
 
     @property

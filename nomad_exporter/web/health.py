@@ -9,6 +9,7 @@ import msgspec
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import JSON, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.details import verdict_age
@@ -91,7 +92,9 @@ def _report(
     reports = [build_report(evaluation, question, now, shared=shared_names) for evaluation in failing[:MAX_FAILING]]
     summary = summarize(question, len(evaluations), len(evaluations) - len(failing), reports)
     partly_checked = [
-        evaluation.snapshot.agent.name for evaluation in evaluations if evaluation.verdicts[question].not_checked
+        unique_name(evaluation.snapshot.agent.key, shared_names)
+        for evaluation in evaluations
+        if evaluation.verdicts[question].not_checked
     ]
     if partly_checked:
         summary["message"] += f" Known by Nomad's own health check only: {format_list(partly_checked)}."

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from nomad_exporter.agents.events import Change, Event
-from nomad_exporter.agents.poller import Poller, PollGroup, sources_to_poll
+from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Agent
@@ -22,7 +22,7 @@ from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
-from tests.support.pages import poll_wanted
+from tests.support.pages import failed, poll_wanted
 
 SECONDS = 4.0
 
@@ -249,6 +249,14 @@ def test_poll_is_logged_at_debug_with_duration_and_size(caplog: pytest.LogCaptur
     (record,) = [record for record in caplog.records if record.getMessage() == "polled"]
     size = len(recorded("2.0.5/healthy/s1-follower").body)
     assert record.__dict__["fields"] == {"agent": AGENT.name, "source": SELF, "seconds": "0.250", "bytes": size}
+
+
+def test_debug_line_names_a_cluster_other_than_the_default(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.DEBUG)
+
+    log_poll(replace(AGENT, cluster="lab"), failed(SELF))
+
+    assert caplog.records[-1].__dict__["fields"]["nomad_cluster"] == "lab"
 
 
 def test_size_of_a_poll_is_that_of_all_its_responses() -> None:

@@ -70,3 +70,15 @@ def test_exposed_tokens_of_many_agents_are_one_warning(load: Load) -> None:
     assert config.warnings == (
         "token or password for a1, a2, a3, a4, a5 and 2 more is sent over plain HTTP to another machine; use https",
     )
+
+
+def test_exposed_agents_of_two_clusters_have_distinct_names(load: Load) -> None:
+    config = load(
+        f"defaults: {{token: {TOKEN}}}\nagents:\n"
+        "- {name: s1, cluster: lab, address: 'http://a:4646'}\n"
+        "- {name: s1, cluster: prod, address: 'http://b:4646'}\n"
+    )
+
+    assert [warning.partition(" is sent")[0] for warning in config.warnings] == [
+        "token or password for lab/s1, prod/s1"
+    ]

@@ -5,13 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import render_agent
-from nomad_exporter.nomad.sources import SOURCES
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.web.scrape import scrape_key
 from tests.support.answers import agent
-from tests.support.pages import NOW, get, handle, recorded, site_of
+from tests.support.pages import NOW, failed, get, handle, recorded, site_of
 
 SITUATIONS = {
     ("lab", "s1"): "no-leader/s3-follower",
@@ -56,3 +58,17 @@ def test_reports_and_links_name_the_cluster(ask):
 
 def test_scrapes_of_namesakes_share_no_response():
     assert scrape_key(get("/metrics?agent=s1&cluster=lab")) != scrape_key(get("/metrics?agent=s1&cluster=prod"))
+
+
+def test_agents_that_were_checked_only_in_part_are_named_with_their_cluster():
+    agents = [replace(agent("s1"), cluster=cluster) for cluster in ("lab", "prod")]
+    store = Store(agents, render_agent)
+    for each in agents:
+        for source in SOURCES:
+            store.record(each, recorded(source, "2.0.5/healthy/s1-follower"))
+    later = NOW + 60
+    for each in agents:
+        store.record(each, structs.replace(recorded(HEALTH, "2.0.5/healthy/s1-follower"), began=later))
+        store.record(each, structs.replace(failed(SELF, FailureReason.UNAUTHORIZED), began=later))
+
+    assert b"health check only: lab/s1, prod/s1." in handle(site_of(store), get("/health/ready"), later).body
