@@ -6,6 +6,7 @@ filter finds the other nodes, and each of them is then requested on its own.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
@@ -29,13 +30,15 @@ MAX_LOST_NODES = 1000
 If there are more, the nodes that were lost first are left out, and are not polled.
 """
 
-_FILTER_REMEDY = "Correct or remove --nomad.discover-filter; nomad node status -filter EXPRESSION shows what is wrong."
+_FILTER_REMEDY = "Correct or remove --nomad.discover-filter. To see what is wrong: nomad node status -filter {}"
 _TOO_MANY_REMEDY = (
     "The region has more nodes than discovery reads. Set --nomad.discover-servers-only (servers_only in the file), and "
     "list the clients that you need under agents in --config.file."
 )
 _NOMAD_TOO_OLD = Failure(
-    FailureReason.STATUS, "a filter requires Nomad 1.3 or later on all servers", remedy=_FILTER_REMEDY
+    FailureReason.STATUS,
+    "a filter requires Nomad 1.3 or later on all servers",
+    remedy="Upgrade the servers, or remove --nomad.discover-filter.",
 )
 _SERVER_BEHIND = Failure(
     FailureReason.STATUS, "the server is behind another one", remedy="Check its disk (df -h) and its log."
@@ -147,7 +150,8 @@ def _matching_ids(ask: Ask, expression: str) -> frozenset[str]:
     except DiscoveryError as error:
         if error.failure.status != 400:
             raise
-        failure = replace(error.failure, detail=f"HTTP 400 for the filter {expression}", remedy=_FILTER_REMEDY)
+        remedy = _FILTER_REMEDY.format(shlex.quote(expression))
+        failure = replace(error.failure, detail=f"HTTP 400 for the filter {expression}", remedy=remedy)
         raise DiscoveryError(failure) from None
     return frozenset(node.id for node in answer.listed)
 

@@ -207,6 +207,11 @@ class Registration:
         """Whether the servers have lost contact with the agent."""
         return self.status in ("failed", "left", "down", "disconnected")
 
+    @property
+    def is_disconnected(self) -> bool:
+        """Whether the servers have lost contact with a client, but expect it to return with its allocations."""
+        return self.status == "disconnected"
+
 
 @dataclass(frozen=True, slots=True)
 class Agent:

@@ -16,12 +16,26 @@ from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets, poll
 
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
-_NEVER_REACHED = (
+_NEVER_REACHED_SERVER = (
     "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
     "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
     "list its address under agents in --config.file."
 )
-"""The remedy if a discovered agent has never answered at its address."""
+"""The remedy if a discovered server has never answered at its address."""
+
+_NEVER_REACHED_CLIENT = (
+    "Check that the agent runs (systemctl status nomad), because the servers may need minutes to notice a failure. "
+    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
+    "list its address under agents in --config.file. If the client is behind NAT, leave it out with "
+    "--nomad.discover-filter. The exporter then still reports what the servers say about its node."
+)
+"""The remedy if a discovered client has never answered at its address."""
+
+_DISCONNECTED = (
+    "Check the network to the client first, because the client and its allocations may still run. Start the agent "
+    "only if it does not run (systemctl status nomad)."
+)
+"""The remedy if a client does not respond, and the servers wait for its return."""
 
 _RESPONDING = Verdict(Question.LIVE, VerdictReason.OK, "The agent is responding.")
 
@@ -96,16 +110,28 @@ def find_missing_polls(question: Question, snapshot: Snapshot, now: Instant, thr
 
 
 def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure | None, message: str) -> Verdict:
-    """Return the verdict after a failed poll. Use the remedy of the failure, unless the agent is just unresponsive."""
-    if failure is None or poll_reason(failure) is VerdictReason.POLL_ERROR:
-        return Verdict(question, VerdictReason.POLL_ERROR, message, failure_remedy(failure))
+    """Return the verdict after a failed poll. If the agent did not respond at all, add what its servers report."""
+    if failure is None:
+        return Verdict(question, VerdictReason.POLL_ERROR, message)
+    reason = poll_reason(failure)
+    remedy = failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else ""
+    is_silent = reason is VerdictReason.UNRESPONSIVE or failure.reason is FailureReason.UNREACHABLE
     registration = snapshot.agent.registration
-    if registration is None or not _was_never_reached(snapshot):
-        return Verdict(question, VerdictReason.UNRESPONSIVE, message)
+    if registration is None or not is_silent:
+        return Verdict(question, reason, message, remedy)
+
+    with_status = message
+    if registration.status:
+        with_status += f" The servers report the agent as {registration.status}."
+    if registration.is_disconnected:
+        return Verdict(question, reason, with_status, _DISCONNECTED)
     if registration.is_given_up:
-        message += f" The servers report the agent as {registration.status}."
-        return Verdict(question, VerdictReason.UNRESPONSIVE, message)
-    return Verdict(question, VerdictReason.UNRESPONSIVE, message, _NEVER_REACHED)
+        return Verdict(question, reason, with_status, remedy)
+    if not _was_never_reached(snapshot):
+        return Verdict(question, reason, message, remedy)
+    if registration.role is Role.CLIENT:
+        return Verdict(question, reason, with_status, _NEVER_REACHED_CLIENT)
+    return Verdict(question, reason, message, _NEVER_REACHED_SERVER)
 
 
 def _describe_doubt(snapshot: Snapshot, recent_failures: int, thresholds: Thresholds) -> str:

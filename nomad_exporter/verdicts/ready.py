@@ -168,8 +168,11 @@ def _find_self_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresh
     """Return a problem if the newest answer to ``self`` is missing, too old, or from before a restart."""
     state = snapshot[SELF]
     if _cannot_validate_token(snapshot):
-        message = f"The client could not validate the exporter's token{in_brackets(state.failure)}"
-        return _not_ready(VerdictReason.SERVERS_UNREACHABLE, f"{message}: it cannot reach a server.")
+        message = (
+            f"Poll of /v1/agent/self failed{in_brackets(state.failure)}, probably because the client reaches no server "
+            "to validate the exporter's token."
+        )
+        return _not_ready(VerdictReason.SERVERS_UNREACHABLE, message)
     if state.last is None:
         return _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     if snapshot.history.refused_at:
@@ -220,11 +223,12 @@ def _refused_connection_verdict(snapshot: Snapshot, refused_at: Instant) -> Verd
     self_state = snapshot[SELF]
     if self_state.failure and self_state.last and self_state.last.began.since(refused_at) > 0:
         cause = in_brackets(self_state.failure)
-        message = f"The agent restarted, and no poll of /v1/agent/self has succeeded since{cause}."
+        message = f"The agent may have restarted, and no poll of /v1/agent/self has succeeded since{cause}."
         return failed_poll_verdict(Question.READY, snapshot, self_state.failure, message)
     health_answered_at = snapshot[HEALTH].answered
     if health_answered_at and health_answered_at.since(refused_at) > 0:
-        return _not_ready(VerdictReason.STARTING, "The agent restarted; /v1/agent/self has not been polled since.")
+        message = "The agent may have restarted, and /v1/agent/self has not been polled since."
+        return _not_ready(VerdictReason.STARTING, message)
     message = "The agent refused a connection after its last response from /v1/agent/health."
     return _not_ready(VerdictReason.UNRESPONSIVE, message)
 

@@ -12,6 +12,13 @@ from enum import StrEnum
 
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 
+OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
+
+LAST_RESORT = (
+    f"Only if too many servers are lost for good, follow Nomad's outage recovery guide ({OUTAGE_RECOVERY_GUIDE})."
+)
+"""The end of each remedy for a lost quorum."""
+
 
 class Question(StrEnum):
     """A question about an agent. The value is the ``verdict`` label, and the last part of the endpoint's path."""
@@ -79,8 +86,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.OK: ReasonRow(_ALL, "No problem was found.", "None.", yes=_ALL),
     VerdictReason.NOT_A_VOTER: ReasonRow(
         _QUORUM,
-        "The agent is a client, and no quorum depends on it.",
-        "None for the servers. If allocations must move first, drain the node (nomad node drain -enable).",
+        "The agent is a client, and no quorum depends on it. The verdict says nothing about the client's allocations.",
+        "None for the servers. If allocations must move first, drain the node on its own machine (nomad node drain "
+        "-enable -self).",
         yes=_QUORUM,
     ),
     VerdictReason.STARTING: ReasonRow(
@@ -180,8 +188,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.NOT_REGISTERED: ReasonRow(
         _READY,
         "The client has not registered with a server since it started.",
-        "Wait a few seconds. If the reason persists, check the client's server addresses (nomad node config -servers) "
-        "and the network to them.",
+        "Wait a few seconds. If the reason persists, list the client's server addresses on its own machine (nomad node "
+        "config -servers), and check the network to them.",
     ),
     VerdictReason.UNKNOWN: ReasonRow(
         _QUORUM,
@@ -200,9 +208,10 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.QUORUM_LOST: ReasonRow(
         _QUORUM,
-        "Too few voters acknowledge entries for a quorum. The cluster takes no writes until more voters return.",
-        "Stop no server. Bring back the voters that the message names. If they are lost for good, follow Nomad's "
-        "outage recovery guide (raft/peers.json).",
+        "Too few voters respond and store entries for a quorum. The cluster takes no writes until more voters return, "
+        "unless the voters are cut off only from the exporter.",
+        "Stop no server. Bring back the voters that do not respond, and do not restart a server that only lacks a "
+        f"leader. {LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,
@@ -217,6 +226,6 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(
         _QUORUM,
         "Without the server, too few healthy voters would remain. One or two voters are never enough.",
-        "Do not stop the server before the unhealthy voters that the message names are back, or new servers are added.",
+        "Do not stop the server until the other voters are healthy again, or new servers are added.",
     ),
 }

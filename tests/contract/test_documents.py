@@ -29,10 +29,10 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.verdicts.json_output import to_dict
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS
 from nomad_exporter.verdicts.report import CheckState, Report
-from nomad_exporter.verdicts.verdict import Verdict
 from nomad_sim.faults import FAULTS
+from tests.support import fleets
 from tests.support.answers import FakeWire
 from tests.support.pages import page_of
 from tests.support.queries import JOINS, QUERIES
@@ -228,8 +228,10 @@ def test_modules_of_the_architecture_exist() -> None:
 
 def test_verdict_example_is_real() -> None:
     [example] = map(json.loads, blocks("docs/health.md", "json"))
-    reason = next(reason for reason in VERDICT_REASONS if reason == example["reason"])
-    verdict, labels = Verdict(Question.QUORUM, reason, example["message"]), {"agent": example["agent"]}
+    answers = {number: fleets.self_answer(number, fleets.raft(1, 2, 3), leader=3) for number in (1, 2, 3)}
+    fleet = {f"s{number}": fleets.polled_server(number, answers[number], fleets.gossip(1, 2, 3)) for number in answers}
+    verdict = fleets.quorum({**fleet, "s1": fleets.dead(fleet["s1"])}, example["agent"])
+    labels = {"agent": example["agent"]}
     report = Report(
         example["agent"], verdict, CheckState.CRITICAL, labels=labels, details=example["details"], ages=example["ages"]
     )
@@ -280,3 +282,9 @@ def test_example_fleet_is_valid(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [agent.name for agent in configs[0].agents] == ["server-1", "server-2", "client-1", "lab"]
     assert {agent.tls.server_name for agent in configs[0].agents} == {"server.global.nomad", "client.global.nomad"}
     assert configs[0].agents[3].credentials.token_file is None
+
+
+def test_recovery_guide_is_a_link() -> None:
+    text = (ROOT / "docs/troubleshooting.md").read_text()
+
+    assert "outage recovery guide (<https://developer.hashicorp.com/nomad/docs/manage/outage-recovery>)" in text

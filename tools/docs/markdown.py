@@ -10,11 +10,12 @@ Row = Sequence[str]
 _CODE = re.compile(
     r"""
       docs/\w+\.md                                  # a page
+    | (?<=\()https://[\w./-]+(?=\))                 # a URL in parentheses
     | https?://(?![\w[])                             # http:// as a scheme, without a host
     | --[a-z][\w-]*(?:\.[a-z][\w-]*)*                # a flag
     | (?<![\w./])/(?:-/)?[a-z][\w-]*(?:/[\w-]+)*     # a path
     | \?[a-z]+\b                                     # a query parameter
-    | (?<=\()(?:nomad|systemctl)\ [a-z -]+(?=\))    # a command in parentheses
+    | (?<=\()(?:nomad|systemctl|journalctl|df|openssl)\ [\w -]+(?=\))  # a command in parentheses
     | \b[a-z]+/[a-z]+\.json\b                       # a file
     | \b(?:user:password|host:port|unix:path)\b
     | \b[a-z]+:(?:read|write)\b                      # a capability
@@ -38,7 +39,13 @@ _LINKS = {
 
 def mark_code(text: str) -> str:
     """Return ``text`` with links to pages and code marks around flags, paths, commands and identifiers."""
-    return _CODE.sub(lambda found: _LINKS.get(found[0], f"`{found[0]}`"), text)
+    return _CODE.sub(lambda found: _mark(found[0]), text)
+
+
+def _mark(word: str) -> str:
+    if word.startswith("https://") and word != "https://":
+        return f"<{word}>"
+    return _LINKS.get(word, f"`{word}`")
 
 
 def split_sentences(text: str) -> str:

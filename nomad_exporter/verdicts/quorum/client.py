@@ -12,8 +12,10 @@ from dataclasses import dataclass, field
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.agent import name_in_region
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
+from nomad_exporter.verdicts.commands import nomad_command
 from nomad_exporter.verdicts.quorum.server import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.server_health import is_unresponsive
@@ -101,12 +103,11 @@ _NOT_A_VOTER = quorum_verdict(
 
 _ASK_ABOUT_THE_SERVER = (
     "Before you stop the server, ask an exporter or a check whose agent of this name is the server's HTTP API. To ask "
-    "about the client, give it another name. If the server is gone for good, remove it from gossip (nomad server "
-    "force-leave -prune NAME)."
+    "about the client, give it another name. If the server is gone for good, remove it from gossip:"
 )
 
 _IDENTIFY_THE_VOTERS = (
-    "Compare nomad operator raft list-peers with nomad server members. Start a voter that is missing in gossip, or "
+    "Compare the voters ({list_peers}) with gossip (nomad server members). Start a voter that is missing in gossip, or "
     "remove it from Raft if it is gone for good. If both lists agree, check why polls of members fail."
 )
 
@@ -114,16 +115,20 @@ _IDENTIFY_THE_VOTERS = (
 def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     """Return whether a client may be stopped: yes, unless a server of its region has or may have the same name."""
     name = client.agent.name
-    if _has_server_name(client, servers):
+    gossip_name = _find_server_with_same_name(client, servers)
+    if gossip_name is not None:
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
-        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, _ASK_ABOUT_THE_SERVER)
+        command = nomad_command("server force-leave -prune", {}, gossip_name)
+        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, f"{_ASK_ABOUT_THE_SERVER} {command}")
     unnamed = _unnamed_voters_in_region(client, servers)
     if unnamed:
         message = (
             f"Do not stop: a client answers under the name {name}, but a voter whose name is not known may have this "
             f"name, too ({format_list(unnamed)})."
         )
-        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, _IDENTIFY_THE_VOTERS)
+        list_peers = nomad_command("operator raft list-peers -stale", {"region": client.known_region})
+        remedy = _IDENTIFY_THE_VOTERS.format(list_peers=list_peers)
+        return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, remedy)
     if servers.has_no_names:
         message = f"Do not stop: a client answers under the name {name}, but the names of the servers are not known."
         return quorum_verdict(VerdictReason.UNKNOWN, message)
@@ -137,16 +142,16 @@ def _unnamed_voters_in_region(client: Snapshot, servers: KnownServers) -> list[s
     return [address for addresses in servers.unnamed_voters.values() for address in addresses]
 
 
-def _has_server_name(client: Snapshot, servers: KnownServers) -> bool:
-    """Return whether a known server has the name under which ``client`` is monitored."""
+def _find_server_with_same_name(client: Snapshot, servers: KnownServers) -> str | None:
+    """Return the gossip name of a known server with the name under which ``client`` is monitored, or None."""
     name = client.agent.name
     registration = client.agent.registration
     if registration and registration.role is Role.SERVER:
-        return True
+        return registration.name
     if name in servers.gossip_names:
-        return True
+        return name
     # In gossip, a server's name is followed by its region, as in "s1.global".
-    region = client.known_region
-    if region:
-        return f"{name}.{region}" in servers.gossip_names
-    return any(gossip_name.startswith(f"{name}.") for gossip_name in servers.gossip_names)
+    if client.known_region:
+        gossip_name = name_in_region(name, client.known_region)
+        return gossip_name if gossip_name in servers.gossip_names else None
+    return min((each for each in servers.gossip_names if each.startswith(f"{name}.")), default=None)

@@ -1,17 +1,17 @@
 """The remedies of quorum verdicts that fit the situation better than the general remedy of the reason.
 
-Each function returns an empty text if the general remedy in ``VERDICT_REASONS`` applies.
+A function returns an empty text if the general remedy in ``VERDICT_REASONS`` applies.
 """
 
 from __future__ import annotations
 
-import shlex
-
 from nomad_exporter.nomad.models import RaftServer
+from nomad_exporter.verdicts.commands import nomad_command
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.verdicts.quorum.messages import format_names
 from nomad_exporter.verdicts.quorum.state import QuorumState
+from nomad_exporter.verdicts.reasons import LAST_RESORT
 
 LIST_EVERY_SERVER = (
     "List every server in --config.file, or set --poll.autopilot. Until then, check that every server responds (nomad "
@@ -49,23 +49,51 @@ def silent_voters_remedy(state: QuorumState) -> str:
     )
 
 
+def lost_quorum_remedy(state: QuorumState) -> str:
+    """Return the remedy for a lost quorum. It names only the lost voters, because the others just lack a leader."""
+    sentences = ["Stop no server that works."]
+    absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
+    if absent:
+        sentences.append(
+            f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
+            "from the other servers and from the exporter."
+        )
+    stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
+    if stuck:
+        sentences.append(f"Check the disk (df -h) and the log of {format_names(state, stuck)}.")
+    others = [voter for voter in state.evidence if voter not in state.lost]
+    if others:
+        sentences.append(f"Do not restart {format_names(state, others)}.")
+    return " ".join([*sentences, LAST_RESORT])
+
+
 def shortage_remedy(state: QuorumState) -> str:
-    """Return a specific remedy for too few healthy voters, or an empty text if starting the dead voters is enough."""
-    forgotten = [voter for voter, loss in state.lost.items() if loss is Loss.FORGOTTEN]
+    """Return a specific remedy for too few healthy voters, or an empty text if it is not known what they lack."""
+    forgotten = _lost_voters(state, Loss.FORGOTTEN)
     if forgotten:
-        commands = "; ".join(f"nomad operator raft remove-peer {_peer_option(voter)}" for voter in forgotten)
-        return f"Do not stop the server. Remove the voters that gossip does not know any more: {commands}."
-    stuck = [voter for voter, loss in state.lost.items() if loss in (Loss.LAGGING, Loss.HANGING)]
+        commands = "; ".join(_remove_peer_command(voter, state.region) for voter in forgotten)
+        return (
+            f"Do not stop the server. Gossip does not know {format_names(state, forgotten)} any more. Bring back what "
+            f"can return, and remove from Raft only a server that is gone for good: {commands}"
+        )
+    stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         names = format_names(state, stuck)
         return f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
     if state.count.healthy == state.count.total:
         return "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
+    unresponsive = _lost_voters(state, Loss.UNRESPONSIVE)
+    if unresponsive:
+        return f"Do not stop the server. Bring back {format_names(state, unresponsive)} first, or add new servers."
     return ""
 
 
-def _peer_option(voter: RaftServer) -> str:
-    """Return the option of ``nomad operator raft remove-peer`` that selects ``voter``, quoted for a shell."""
-    if voter.id == voter.address:  # Below Raft protocol 3, the ID is the address.
-        return shlex.quote(f"-peer-address={voter.address}")
-    return shlex.quote(f"-peer-id={voter.id}")
+def _lost_voters(state: QuorumState, *losses: Loss) -> list[RaftServer]:
+    return [voter for voter, loss in state.lost.items() if loss in losses]
+
+
+def _remove_peer_command(voter: RaftServer, region: str) -> str:
+    # Below Raft protocol 3, the ID is the address.
+    option = "peer-address" if voter.id == voter.address else "peer-id"
+    # The command changes the Raft configuration, so it must not depend on the region of the agent that gets it.
+    return nomad_command("operator raft remove-peer", {"region": region, option: voter.id})

@@ -9,6 +9,7 @@ from nomad_exporter.verdicts.quorum.messages import describe_stall, describe_vot
 from nomad_exporter.verdicts.quorum.remedies import (
     REPAIR_EACH_SERVER,
     evidence_remedy,
+    lost_quorum_remedy,
     shortage_remedy,
     silent_voters_remedy,
 )
@@ -42,8 +43,10 @@ def server_verdict(server: View, state: QuorumState | None, thresholds: Threshol
         effect = "this server leads and applies nothing, so the cluster takes no writes until it is stopped"
     elif state.is_healthy_voter(server, thresholds.trust_gossip):
         effect = f"{state.count.healthy - 1} remain without this server"
+    elif server.is_unresponsive:
+        effect = "this server does not respond, so a restart costs no healthy voter"
     else:
-        effect = "this server is not a healthy voter"
+        effect = "this server does not count as a healthy voter"
     return quorum_verdict(VerdictReason.OK, f"Safe to stop: {describe_voters(state, effect)}")
 
 
@@ -114,7 +117,7 @@ def _find_group_problem(state: QuorumState) -> Verdict | None:
     if state.is_stalled:
         return quorum_verdict(VerdictReason.QUORUM_LOST, describe_stall(state), REPAIR_EACH_SERVER)
     if state.is_quorum_lost:
-        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state))
+        return quorum_verdict(VerdictReason.QUORUM_LOST, describe_voters(state), lost_quorum_remedy(state))
     if not state.is_current:
         return quorum_verdict(VerdictReason.UNKNOWN, NO_CONFIGURATION)
     return None
@@ -125,7 +128,7 @@ def _find_leader_problem(state: QuorumState) -> Verdict | None:
     if state.hanging_leader:
         leader = state.names[state.hanging_leader]
         message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
-        remedy = f"Restart {leader}, and no other server: within seconds, another server leads and takes writes."
+        remedy = f"Restart {leader}, and no other server, so that the other voters can elect a new leader."
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader:
         message = describe_voters(state, "no healthy leader is known")

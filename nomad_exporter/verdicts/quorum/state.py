@@ -52,6 +52,8 @@ class QuorumState:
     """The evidence about each voter."""
     is_current: bool = True
     """Whether the authoritative view is fresh. The last known Raft configuration is kept, however old."""
+    region: str = ""
+    """The region that the authoritative view reports."""
     names: Mapping[RaftServer, str] = field(default_factory=dict)
     """The name of each voter."""
     lost: Mapping[RaftServer, Loss] = field(default_factory=dict)
@@ -214,6 +216,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         count=count_voters(evidence.values(), thresholds.trust_gossip),
         evidence=evidence,
         is_current=authoritative.is_fresh,
+        region=authoritative.agent_self.region,
         names={voter: lookup.name(voter) for voter in authoritative.voters},
         lost=lost,
         unknown=unknown,

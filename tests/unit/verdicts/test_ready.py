@@ -198,7 +198,10 @@ def test_client_that_cannot_validate_token_reaches_no_server(before: Snapshot, f
 
     assert (verdict.ok, verdict.reason) == (False, VerdictReason.SERVERS_UNREACHABLE)
     cause = failure.detail if failure is TIMED_OUT else str(failure)
-    assert verdict.message == f"The client could not validate the exporter's token ({cause}): it cannot reach a server."
+    assert verdict.message == (
+        f"Poll of /v1/agent/self failed ({cause}), probably because the client reaches no server to validate the "
+        "exporter's token."
+    )
 
 
 @pytest.mark.parametrize("failure", [DENIED, Failure(FailureReason.STATUS, "HTTP 404", status=404)], ids=str)
@@ -255,7 +258,7 @@ def test_rejected_token_after_a_restart_is_a_poll_error() -> None:
 
     assert verdict.reason is VerdictReason.POLL_ERROR
     assert verdict.message == (
-        "The agent restarted, and no poll of /v1/agent/self has succeeded since (unauthorized: HTTP 403)."
+        "The agent may have restarted, and no poll of /v1/agent/self has succeeded since (unauthorized: HTTP 403)."
     )
 
 

@@ -115,7 +115,7 @@ def test_message_has_numbers_unhealthy_voters_and_expected() -> None:
     )
     assert quorum(fleet, "s3").message == (
         "Safe to stop: 2 of 3 voters healthy, 2 needed, 5 expected; "
-        "this server is not a healthy voter (s3 is not responding)."
+        "this server does not respond, so a restart costs no healthy voter (s3 is not responding)."
     )
 
 
@@ -147,9 +147,9 @@ def test_remedy_removes_only_voters_that_gossip_does_not_know() -> None:
     replaced, old_style = RaftServer("Voter", "id-4", rpc(4)), RaftServer("Voter", rpc(4), rpc(4))
     command = "nomad operator raft remove-peer"
 
-    assert f"{command} -peer-id=id-4." in quorum(with_old_voter(gossip(1, 2, 3), replaced), "s1").remedy
-    assert f"{command} -peer-id=id-4." in quorum(with_old_voter(gossip(1, 2, 3, left=[4]), replaced), "s1").remedy
-    assert f"{command} -peer-address={rpc(4)}." in quorum(with_old_voter(gossip(1, 2, 3), old_style), "s1").remedy
+    assert quorum(with_old_voter(gossip(1, 2, 3), replaced), "s1").remedy.endswith(f": {command} -peer-id=id-4")
+    assert quorum(with_old_voter(gossip(1, 2, 3, left=[4]), replaced), "s1").remedy.endswith(f"{command} -peer-id=id-4")
+    assert quorum(with_old_voter(gossip(1, 2, 3), old_style), "s1").remedy.endswith(f"{command} -peer-address={rpc(4)}")
     assert command not in quorum(with_old_voter(gossip(1, 2, 3, failed=[4]), replaced), "s1").remedy
 
 
@@ -157,7 +157,7 @@ def test_id_in_a_command_is_one_word_for_a_shell() -> None:
     configuration = (*raft(1, 2, 3), RaftServer("Voter", "$(reboot)", rpc(4)))
     fleet = {f"s{each}": polled_server(each, self_answer(each, configuration), gossip(1, 2, 3)) for each in (1, 2, 3)}
 
-    assert "remove-peer '-peer-id=$(reboot)'." in quorum(fleet, "s1").remedy
+    assert quorum(fleet, "s1").remedy.endswith("remove-peer '-peer-id=$(reboot)'")
 
 
 @pytest.mark.parametrize("voters", [1, 2])
