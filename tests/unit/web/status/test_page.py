@@ -21,6 +21,7 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.server.http import Response
+from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
@@ -290,7 +291,9 @@ def test_page_allows_its_own_style_only(path: str) -> None:
     assert re.match(r"default-src 'none'; style-src 'sha256-[\w+/]{43}='; ", policy)
     assert "frame-ancestors 'none'" in policy
     assert response.all_headers["X-Content-Type-Options"] == "nosniff"
-    assert not re.search(r"<script|<style[^>]|\sstyle=|\son\w+=|(href|src)=.https?:", response.body.decode())
+    # A link loads nothing until somebody follows it. This guide is the only address outside the exporter.
+    body = response.body.decode().replace(f'<a href="{OUTAGE_RECOVERY_GUIDE}">', "<a>")
+    assert not re.search(r"<script|<style[^>]|\sstyle=|\son\w+=|(href|src)=.https?:", body)
 
 
 def test_page_has_the_version() -> None:
