@@ -1,48 +1,93 @@
 # Recording and alerting rules for nomad-exporter. This file is yours to change.
 #
-# severity: critical pages, warning is a ticket, info is shown with other alerts only. alertmanager.yml, beside this file,
-# sends them, and lets the cause suppress its effects. `make rules RUNBOOKS=URL` writes another address of the runbooks.
+# A critical alert should wake somebody, a warning can wait for working hours, and info notifies nobody.
+# alertmanager.yml, beside this file, routes them, and lets a cause inhibit its effects.
+# To link the runbooks at another address, run `make rules RUNBOOKS=URL`.
 #
-# Thresholds, beside the `for` of each alert:
-#   [3m]      how long a sample counts: one lost scrape changes nothing. The scrape interval is at most a minute.
-#   [30s]     NomadQuorumLost: nobody has seen a quorum for this long. Elections and restarts of one server do not matter.
-#   0.5, 0.1  NomadClientsNotReady: the share of the clients that pages, or is a ticket; 2 clients at least.
-#   86400     NomadAgentNotLive: after a day, a client that no monitored server knows was removed.
-#   4 in 30m  NomadLeaderFlapping: a rolling restart of three servers changes the leader at most three times.
-#   3         NomadNoFailureTolerance: fewer voters never tolerate a failure, as planned.
-#   1         NomadGossipUnhealthy: memberlist's awareness is 0 if healthy, and rises with each missed probe.
-#   604800    NomadCertificateExpiring, NomadExporterCertificateExpiring: a ticket 7 days before the end, and
-#   86400     a page the day before. Lower both for certificates that live for days, as those of Vault may.
-#   0.2       NomadExporterTokenExpiring: the share of a token's validity that is left, or 7 days. Nomad renews a workload
-#             identity at half of it.
-#   0.9       NomadPollFailing: the share of the scrapes in 5m. A large fleet always has single time-outs.
-#   20        NomadAllPollsFailing: seconds without an answer. Verdicts outlast the fault for 45 (--poll.max-age).
-#   [1d]      NomadExporterDown: how long an exporter that has vanished is missed.
+# If the machines of some node pools or classes are expected to vanish, name them in nomad:node_ephemeral:info.
+#
+# Thresholds, in addition to the `for` of each alert:
+#   [3m]       How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
+#   45s, 75s   NomadQuorumLost: how long ago an exporter must have last seen a quorum. The rule explains both.
+#   0.5, 0.1   NomadClientsNotReady: the share of the clients above which the alert is critical, or a warning.
+#              At least 2 clients must be affected.
+#   0.5        NomadClientsIneligible: the share of the running clients that take no allocations.
+#   offset 5m  NomadClientsUnreachable, NomadDriverUnhealthy: how long a client has the fault before it is counted.
+#   86400      NomadAgentNotLive: after a day, a client that no monitored server knows is assumed to be removed.
+#   4 in 30m   NomadLeaderFlapping: a rolling restart of three servers changes the leader at most three times.
+#   3          NomadNoFailureTolerance: a cluster with fewer voters is not meant to tolerate a failure.
+#   1          NomadGossipUnhealthy: the health score of gossip is 0 if healthy, and rises with each missed probe.
+#   604800,    NomadCertificateExpiring, NomadExporterCertificateExpiring: a warning 7 days before the expiry, and a
+#   86400      critical alert one day before. Lower both if your certificates live for only days, as those of Vault may.
+#   0.2        NomadExporterTokenExpiring: the share of a token's validity that is left, but at most 7 days.
+#              Nomad renews a workload identity after half of its validity.
+#   0.9        NomadPollFailing: the share of the scrapes in 5 minutes. A large fleet always has some time-outs.
+#   20         NomadAllPollsFailing: seconds without an answer. Verdicts expire after 45 seconds (--poll.max-age).
+#   [1d]       NomadExporterDown: how long an exporter that has vanished is missed.
+#
+# When you change a rule:
+# - `agent` is unique only within one exporter and cluster. Join the series of one exporter on job, instance,
+#   nomad_cluster and agent. Match agents of different scrape jobs by nomad_cluster, nomad_region and member.
+# - Most of the evaluation time goes into selectors that match a series of every client. Select servers with
+#   role!="client", and build on the recorded series that hold only the faults.
+# - The rules of a group are evaluated in order, but the result of another group can be one interval old.
+# - Mimir accepts at most 20 rules in a group by default.
 groups:
-  # What the alerts need, and those that cannot wait: another group may be evaluated up to an interval later.
+  # Who is monitored, and who does not respond.
   - name: nomad
     rules:
-      # Who each exporter monitors. Only the past knows the region and the role of an agent that was dead when it restarted.
+      # Agents that have not told their exporter who they are, such as those that were dead when the exporter started.
+      - record: nomad:agent_without_info:instance
+        expr: |
+          group by (job, instance, nomad_cluster, agent) (
+            last_over_time(nomad_agent_live[3m])
+            unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_info[3m])
+          )
+
+      # The agents of each exporter, with region, member and role. topk keeps one series while these labels change,
+      # because a second series would make every join with this result fail.
+      # An agent without these labels gets those that were recorded before. It never gets them from the exporter on
+      # another node, whose agent may only have the same name.
       - record: nomad:agent_info:instance
         expr: |
-          group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m]))
+          topk by (job, instance, nomad_cluster, agent) (
+            1, group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m]))
+          )
           or on (job, instance, nomad_cluster, agent)
-            group by (job, instance, nomad_cluster, agent) (last_over_time(nomad_agent_live[3m]))
+            nomad:agent_without_info:instance
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role)
+              topk by (job, instance, nomad_cluster, agent) (
+                1, last_over_time(nomad:agent_info:view{exporter!="", nomad_region!=""}[1h])
+              )
+          or on (job, instance, nomad_cluster, agent)
+            nomad:agent_without_info:instance
             * on (job, nomad_cluster, agent) group_left (nomad_region, member, role)
-              topk by (job, nomad_cluster, agent) (1, last_over_time(nomad:agent_info:instance{nomad_region!=""}[1h]))
-          or on (job, instance, nomad_cluster, agent)
-            group by (job, instance, nomad_cluster, agent) (last_over_time(nomad_agent_live[3m]))
+              topk by (job, nomad_cluster, agent) (
+                1,
+                last_over_time(nomad:agent_info:instance{nomad_region!=""}[1h])
+                and on (job, nomad_cluster, agent) nomad:agent_without_info:instance
+                unless on (job, instance) nomad:exporter_info:view{exporter!=""}
+              )
+          or on (job, instance, nomad_cluster, agent) nomad:agent_without_info:instance
 
-      # The same, with the label `exporter` if the exporter monitors one agent, as on each node: it alone speaks for that
-      # agent, whatever other nodes are called. Of several exporters of an agent, the one that sees no fault is right.
+      # The exporters. An exporter that monitors only one agent, as on each node, has its instance in the label
+      # `exporter`. That label keeps the agents of such exporters apart, even if they have the same name.
+      - record: nomad:exporter_info:view
+        expr: |
+          label_replace(count by (job, instance) (nomad:agent_info:instance) == 1, "exporter", "$1", "instance", "(.+)")
+          or on (job, instance) group by (job, instance) (last_over_time(nomad_exporter_build_info[3m]))
+
+      # The agents of each exporter, with the label `exporter`.
       - record: nomad:agent_info:view
         expr: |
-          label_replace(
-            nomad:agent_info:instance and on (job, instance) count by (job, instance) (nomad:agent_info:instance) == 1,
-            "exporter", "$1", "instance", "(.+)"
-          )
-          or on (job, instance) nomad:agent_info:instance
+          nomad:agent_info:instance * on (job, instance) group_left (exporter) nomad:exporter_info:view
 
+      # Each name of an agent once, with its region if it has ever reported one. This is for your own queries.
+      - record: nomad:agent_info:region
+        expr: |
+          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
+
+      # If several exporters monitor an agent, the exporter that sees no fault is right.
       - record: nomad:agent_live:best
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
@@ -57,8 +102,8 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
           )
 
-      # Whether the servers see a client as down. `member` is the name that its own agent reports, which differs from
-      # `agent` if another agent has that name, or if the cluster has several regions.
+      # Whether the servers list a node as down or disconnected. `member` is the node's own name. It differs from `agent`
+      # if another agent has that name, or if the cluster has several regions.
       - record: nomad:node_down:best
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_node_name_info[3m]))
@@ -69,45 +114,70 @@ groups:
             "member", "$1", "agent", "(.+)"
           )
 
-      # Agents that vanished with the exporter beside them, and when; for a day. Not if that exporter has a new address, and
-      # not if monitored servers know the client: then they decide.
+      # Only the nodes that are down or disconnected. Without a leader there is no list of nodes, and the servers change
+      # no status, so the last result is kept.
+      - record: nomad:node_down:info
+        expr: |
+          nomad:node_down:best == 1
+          or nomad:node_down:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+
+      # Agents that have vanished together with the exporter on their node, with the time of that, for one day.
+      # An agent has not vanished if its exporter is back, also at a new address. A client that monitored servers have
+      # listed is left to the alerts about nodes, even if it was purged since.
       - record: nomad:agent_gone:timestamp
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
             last_over_time(nomad:agent_gone:timestamp[10m]) > time() - 86400
             or on (job, exporter) 0 * last_over_time(nomad:agent_info:view{exporter!=""}[10m]) + time()
           )
-          and on (job) nomad:agent_info:view
-          unless on (job, exporter) nomad:agent_info:view
+          and on (job) nomad:exporter_info:view
+          unless on (job, exporter) label_replace(nomad:exporter_info:view, "exporter", "$1", "instance", "(.+)")
           unless on (job, nomad_cluster, agent, member) (
-            nomad:agent_info:view unless on (job, instance) last_over_time(nomad:agent_info:view[10m] offset 10m)
+            (nomad:agent_info:view{exporter!=""} or nomad:agent_info:view{role!="client"})
+            unless on (job, instance) last_over_time(nomad:exporter_info:view[10m] offset 10m)
           )
-          unless on (nomad_cluster, nomad_region, member) nomad:node_down:best
+          unless on (nomad_cluster, nomad_region, member) last_over_time(nomad:node_down:best[12m])
 
-      # Agents that no exporter gets a response from. Clients that the servers see as down, or no longer list, are left to
-      # NomadNodeDown: the servers know which of them were drained.
+      # Agents that respond to no exporter.
+      - record: nomad:agent_silent:info
+        expr: |
+          (nomad:agent_live:best == 0) + 1
+
+      # Clients that respond to no exporter, although the servers receive their heartbeats. If several nodes have one
+      # name, `agent` tells which of them is down. The exporter on a node does not know that label, so there any node
+      # with the name counts. Without a leader, the last result is kept.
+      - record: nomad:client_unreachable:info
+        expr: |
+          nomad:agent_silent:info{role="client"}
+          and on (nomad_cluster, nomad_region, member) (
+            nomad:node_down:best == 0
+            or nomad:client_unreachable:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+          )
+          unless on (nomad_cluster, nomad_region, agent, member) nomad:node_down:info
+          unless (nomad:agent_silent:info{exporter!=""} and on (nomad_cluster, nomad_region, member) nomad:node_down:info)
+
+      # Agents that respond to no exporter, or have vanished. Clients that the servers list as down, or no longer list,
+      # are left to the alerts about nodes, because only the servers know which of them were drained.
       - record: nomad:agent_not_live:best
         expr: |
-          (
-            nomad:agent_live:best == 0
-            unless on (nomad_cluster, nomad_region, member) nomad:node_down:best == 1
-            unless on (job, nomad_cluster, nomad_region, member) (
-              nomad:agent_live:best{role="client"}
-              and on (job, nomad_cluster, nomad_region) nomad:node_down:best
-              unless on (job, nomad_cluster, nomad_region, member) nomad:node_down:best
-            )
-          ) + 1
-          or on (job, nomad_cluster, nomad_region, agent, member, role, exporter) 0 * nomad:agent_gone:timestamp + 1
+          nomad:agent_silent:info{role!="client"}
+          or nomad:client_unreachable:info
+          or (
+            nomad:agent_silent:info{role="client"}
+            unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+            unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
+          )
+          or 0 * nomad:agent_gone:timestamp + 1
 
-      # The same, with the time since when.
+      # The same agents, with the time at which each stopped responding.
       - record: nomad:agent_not_live:timestamp
         expr: |
           last_over_time(nomad:agent_not_live:timestamp[10m])
           and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_not_live:best
           or on (job, nomad_cluster, nomad_region, agent, member, role, exporter) 0 * nomad:agent_not_live:best + time()
 
-      # Whether each client is ready. One that vanished with its exporter is not, while that is still to be scraped; if
-      # discovery has removed the target, too, the client may have been drained.
+      # Whether each client is ready. A client that has vanished with its exporter is not ready, as long as Prometheus
+      # still tries to scrape that exporter. If the target was removed, too, the client may have been drained.
       - record: nomad:client_ready:best
         expr: |
           nomad:agent_ready:best{role="client"}
@@ -115,47 +185,28 @@ groups:
             0 * nomad:agent_gone:timestamp{role="client"}
             and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
 
-      # Clients that cannot work: those that the servers see as down without a drain or, if no server is monitored, those
-      # that are not ready.
-      - record: nomad:client_not_ready:info
-        expr: |
-          nomad:node_down:best == 1
-          and on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_eligible[3m]) == 1
-          or (nomad:client_ready:best == 0) + 1
-            unless on (job, nomad_cluster, nomad_region) nomad:node_down:best
-            unless on (nomad_cluster, nomad_region, member) nomad:node_down:best == 1
-
-      # Clients that may have allocations.
-      - record: nomad:cluster_clients:count
-        expr: |
-          sum by (job, nomad_cluster, nomad_region) (
-            max by (job, nomad_cluster, nomad_region, status) (last_over_time(nomad_cluster_nodes{eligible="true"}[3m]))
-          )
-          or on (job, nomad_cluster, nomad_region) count by (job, nomad_cluster, nomad_region) (nomad:client_ready:best)
-
-      - record: nomad:cluster_clients_not_ready:count
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
-          or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
-
-      # Servers: by the exporter that monitors most or, if each monitors one, by all of them.
+  # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a client, so they are cheap.
+  - name: nomad-quorum
+    interval: 15s
+    rules:
+      # The monitored servers: those of the exporter that monitors most, plus one for each exporter on a server.
       - record: nomad:cluster_servers:count
         expr: |
           sum by (job, nomad_cluster, nomad_region) (
             max by (job, nomad_cluster, nomad_region, exporter) (
               sum without (state) (last_over_time(nomad_cluster_servers[3m]))
-              * on (job, instance) group_left (exporter) group by (job, instance, exporter) (nomad:agent_info:view)
+              * on (job, instance) group_left (exporter) nomad:exporter_info:view
             )
             or on (job, nomad_cluster, nomad_region, exporter) 0 * nomad:agent_gone:timestamp{role=~"server.*"} + 1
           )
 
-      # Those of them that respond.
+      # The monitored servers that respond.
       - record: nomad:cluster_servers_live:count
         expr: |
           sum by (job, nomad_cluster, nomad_region) (
             max by (job, nomad_cluster, nomad_region, exporter) (
               sum without (state) (last_over_time(nomad_cluster_servers{state!="not_live"}[3m]))
-              * on (job, instance) group_left (exporter) group by (job, instance, exporter) (nomad:agent_info:view)
+              * on (job, instance) group_left (exporter) nomad:exporter_info:view
             )
             or on (job, nomad_cluster, nomad_region, exporter) 0 * nomad:agent_gone:timestamp{role=~"server.*"}
           )
@@ -165,128 +216,95 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_has_leader[3m]))
 
-      # Voters of the Raft configuration, whatever their health.
+      # The voters of the Raft configuration, whatever their health.
       - record: nomad:cluster_voters:count
         expr: |
           max by (job, nomad_cluster, nomad_region) (sum without (health) (last_over_time(nomad_cluster_voters[3m])))
 
-      # Voters that can be lost, by the best evidence of any exporter; absent while it is not known. If no exporter monitors
-      # all servers, dead ones still prove the loss: none is live, or there is no leader and fewer are live than the quorum needs.
+      # How many voters can be lost, by the best evidence of any exporter. Absent while that is not known.
+      # If no exporter knows the tolerance, dead servers still prove a lost quorum in two cases: no server is live, or
+      # there is no leader and fewer servers are live than the quorum needs.
       - record: nomad:cluster_failure_tolerance:best
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_failure_tolerance[3m]))
-          or on (job, nomad_cluster, nomad_region) (max_over_time(nomad:cluster_servers_live:count[30s]) == 0) - 1
+          or on (job, nomad_cluster, nomad_region) (nomad:cluster_servers_live:count == 0) - 1
           or on (job, nomad_cluster, nomad_region) (
             nomad:cluster_servers_live:count
             - on (job, nomad_cluster, nomad_region) max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_quorum_size[3m]))
             < 0 and nomad:cluster_servers:count >= nomad:cluster_voters:count and nomad:cluster_has_leader:best == 0
           )
 
-      # Not one sample, and no `for`: with scrapes every minute, that would cost another minute.
+      # One bad scrape must not raise this alert. `for` counts evaluations, not scrapes, so the rule reads the scraped
+      # samples instead. It waits while an exporter has seen a quorum in the last 45 seconds or in either of its last two
+      # scrapes; `last_over_time - clamp_max(idelta, 0)` is the greater of the last two samples. If no exporter knows the
+      # tolerance, it waits in the same way for the last sight of a leader, and while servers have only just died.
+      # With one scrape a minute, a second scrape would take too long if all servers are dead. So the wait ends when no
+      # server has been live for 75 seconds.
       - alert: NomadQuorumLost
         expr: |
           nomad:cluster_failure_tolerance:best < 0
-          unless on (job, nomad_cluster, nomad_region) max_over_time(nomad:cluster_failure_tolerance:best[30s]) >= 0
+          unless on (job, nomad_cluster, nomad_region) (
+            (
+              max_over_time(nomad_cluster_failure_tolerance[45s]) >= 0
+              or last_over_time(nomad_cluster_failure_tolerance[3m]) - clamp_max(idelta(nomad_cluster_failure_tolerance[3m]), 0) >= 0
+              or (
+                max_over_time(nomad_cluster_has_leader[45s]) == 1
+                or last_over_time(nomad_cluster_has_leader[3m]) - clamp_max(idelta(nomad_cluster_has_leader[3m]), 0) == 1
+                or idelta(nomad_cluster_servers{state="not_live"}[3m]) != 0
+              ) unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_failure_tolerance[3m])
+            )
+            unless on (job, nomad_cluster, nomad_region)
+              max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
+          )
         for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no quorum:
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no quorum:
             {{ with printf "nomad:cluster_servers_live:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             of
             {{ with printf "nomad:cluster_servers:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            servers respond; running jobs go on, nothing new is placed.
+            servers respond. Nomad cannot place or replace allocations.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Start them, and restart no server that runs.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Start the servers that are down, and restart no server that runs.
             First look: `nomad server members`.
+            If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
-
-      # Half of the clients at once is the network or the servers, so the allocations move for nothing.
-      - alert: NomadClientsNotReady
-        expr: |
-          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-          and nomad:cluster_clients_not_ready:count >= 2
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: >-
-            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of
-            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or without servers; their jobs
-            move to the others.
-          description: >-
-            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Look for what they have in common, such as a
-            network or a rack, and restart none of them before.
-            First look: `nomad node status`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
-
-      # Longer than a reboot. A single client has an alert of its own.
-      - alert: NomadClientsNotReady
-        expr: |
-          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
-          and nomad:cluster_clients_not_ready:count >= 2
-          unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of
-            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or without servers; the others
-            work.
-          description: >-
-            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Look for what they have in common, such as a
-            network or a rack.
-            First look: `nomad node status`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
   - name: nomad-clusters
     rules:
-      # Each agent once, with its region if it ever reported one: to join with series of the agent.
-      - record: nomad:agent_info:region
-        expr: |
-          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
-
-      # Voters that the cluster was configured for: bootstrap_expect.
+      # The voters that the cluster was configured for, by bootstrap_expect.
       - record: nomad:cluster_voters_expected:best
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_voters_expected[3m]))
 
-      # Elections that each server saw. The counters see also those between two scrapes.
+      # The elections that each server has seen. The counters also include elections between two scrapes.
       - record: nomad:agent_elections:increase
         expr: |
           max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_changes_total[30m]))
           + max by (job, instance, nomad_cluster, agent) (increase(nomad_agent_leader_losses_total[30m]))
 
-      # Alive servers of its own region that each server knows.
+      # How many alive servers of its own region each server knows.
       - record: nomad:agent_known_peers:max
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member) (
             last_over_time(nomad_agent_members{status="alive"}[3m])
-            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view{role!="client"}
           )
 
-      # A server must say so: an exporter with a wrong certificate proves nothing. An election in a wide-area cluster takes
-      # up to half a minute.
+      # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
+      # An election in a wide-area cluster takes up to half a minute.
       - alert: NomadNoLeader
         expr: |
           nomad:cluster_has_leader:best == 0
           and on (job, nomad_cluster, nomad_region) (
             max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
               last_over_time(nomad_agent_leader_reachable[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             ) == 0
             or nomad:cluster_failure_tolerance:best < 0
           )
@@ -296,17 +314,17 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader: running jobs go on, nothing new is
-            placed.
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader. Nomad cannot place or replace
+            allocations.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs: a leader is elected
-            once most of them reach each other.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
+            elect a leader when most of them reach each other.
             First look: `nomad operator raft list-peers -stale=true`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
-      # Servers reach the leader, so an election does not come by itself.
+      # The servers still reach the leader, so they start no election by themselves.
       - alert: NomadLeaderHangs
         expr: |
           min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="no_leader"}[3m])) == 1
@@ -317,20 +335,20 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies nothing: running
-            jobs go on, nothing new is placed.
+            The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
+            cannot place or replace allocations.
           description: >-
-            Restart the leader, and no other server. First look: `nomad operator raft list-peers`, which names it.
+            Restart the leader, and no other server. First look: `nomad operator raft list-peers`, which names the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
 
-      # Raft has one leader in a term, and a deposed one steps down in seconds: these are two clusters. Only the newest scrape
-      # counts: the claim of a leader that has died is no claim.
+      # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
+      # Only the newest scrape counts, because the last claim of a dead leader proves nothing.
       - alert: NomadTwoLeaders
         expr: |
           count by (job, nomad_cluster, nomad_region) (
             group by (job, nomad_cluster, nomad_region, agent, member) (
               (nomad_agent_leader == 1 and on (job, instance, nomad_cluster, agent) nomad_agent_leader_reachable == 1)
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             )
           ) > 1
         for: 2m
@@ -339,19 +357,19 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $value }} servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} lead at once: both may place
-            the same jobs.
+            {{ $value }} servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} claim to be the leader. Each
+            of them may place the same Nomad jobs.
           description: >-
-            Two clusters have this name, or one was bootstrapped twice. Stop none before you know which one has the jobs.
-            First look: `nomad operator raft list-peers` on each of them.
+            Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
+            leader has your Nomad jobs. First look: `nomad operator raft list-peers` on each leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
-      # The maximum over observers counts an election once.
+      # All servers see the same election, so the maximum counts it once.
       - alert: NomadLeaderFlapping
         expr: |
           max by (job, nomad_cluster, nomad_region) (
             nomad:agent_elections:increase
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 4
         for: 5m
         keep_firing_for: 10m
@@ -359,14 +377,14 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} changed or lost its leader {{ $value | humanize }}
-            times in half an hour; between elections it works.
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has changed or lost its leader
+            {{ $value | printf "%.0f" }} times in half an hour.
           description: >-
-            A server or its network is too slow for Raft. Restart none: that is one more election.
-            First look: `nomad operator raft list-peers`, then disk and CPU of the leader.
+            A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
+            First look: `nomad operator raft list-peers`, then the disk and the CPU of the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
 
-      # Only where three or more are expected; and longer than a server needs to be replaced or restarted.
+      # Only for clusters of three or more voters. The wait is longer than a restart or a replacement of a server.
       - alert: NomadNoFailureTolerance
         expr: |
           nomad:cluster_failure_tolerance:best == 0
@@ -376,17 +394,17 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} works, but no other server may stop: just enough
-            voters are healthy.
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has just enough healthy voters for its quorum.
+            No further server may stop.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you restart
-            any other.
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
+            restart any other server.
             First look: `nomad operator raft list-peers`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoFailureTolerance'
 
-      # Autopilot removes a dead server within a minute, and then the others are all healthy.
+      # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
       - alert: NomadVotersMissing
         expr: |
           nomad:cluster_voters:count < nomad:cluster_voters_expected:best
@@ -395,14 +413,14 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} works with {{ $value }} voters, fewer than its
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has fewer voters ({{ $value }}) than its
             bootstrap_expect.
           description: >-
-            A server has left, or waits as a non-voter. Start it before you restart any other.
+            A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
             First look: `nomad operator raft list-peers`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
 
-      # By every exporter: one that sees only a part of the servers may be wrong.
+      # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
       - alert: NomadConflictingViews
         expr: |
           min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="conflicting"}[3m])) == 1
@@ -412,13 +430,14 @@ groups:
         annotations:
           summary: >-
             Healthy servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report different leaders or
-            voters, so nobody knows whether one may stop.
+            voters, so the exporter cannot tell whether a server may stop.
           description: >-
-            Two clusters have this name, or a server belongs to another one. Stop no server before that is clear.
+            Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
             First look: `nomad operator raft list-peers` on each server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
 
-      # Once for a server, not for each observer; only observers of its region that reach a leader count.
+      # One alert for each failed server, however many servers report it. Only servers of the same region that reach a
+      # leader are believed.
       - alert: NomadServerFailed
         expr: |
           max by (job, nomad_cluster, nomad_region, member) (
@@ -426,24 +445,24 @@ groups:
               last_over_time(nomad_agent_member_status{status="failed"}[3m]) == 1
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_agent_leader_reachable[3m]) == 1
             )
-            * on (job, instance, nomad_cluster, agent, member) group_left (nomad_region)
+            * on (job, instance, nomad_cluster, agent, member) group_right ()
               group by (job, instance, nomad_cluster, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
-            and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view
+            and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
           )
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: >-
-            Server {{ $labels.member }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has failed, as the
-            others see it, and has not left.
+            Other servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report the server
+            {{ $labels.member }} as failed.
           description: >-
-            Start it, or open port 4648 to it. If it is gone for good: `nomad server force-leave -prune
-            {{ $labels.member }}`.
-            First look: `nomad server members`.
+            Start the server, or open port 4648 to it. First look: `nomad server members`.
+            If the server is gone for good, run
+            `nomad server force-leave -prune -- '{{ reReplaceAll `'` `'\''` $labels.member }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServerFailed'
 
-      # Gossip converges within a minute, so a lasting difference is a partition, or another gossip key.
+      # Gossip converges within a minute, so a lasting difference means a partition or different gossip keys.
       - alert: NomadServersNotConverging
         expr: |
           max by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
@@ -453,19 +472,20 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A server of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} knows {{ $value }} alive servers, another
-            one fewer.
+            One server of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} knows {{ $value }} alive servers, but
+            another server knows fewer.
           description: >-
-            They do not reach each other on port 4648, or have different gossip keys.
+            The servers may not reach each other on port 4648, or may have different gossip keys.
             First look: `nomad server members` on each server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServersNotConverging'
 
-      # The view from other regions; the region's own alerts page. Servers that left are not missed.
+      # This is the view from other regions, and only a warning, because the region has critical alerts of its own.
+      # Servers that have left are not missed.
       - alert: NomadRegionLost
         expr: |
           max by (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_agent_members{status="alive"}[3m])
-            unless on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view
+            unless on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m]) > 0
         for: 5m
@@ -475,11 +495,11 @@ groups:
           summary: >-
             Other regions of {{ $labels.nomad_cluster }} know no alive server of the region {{ $labels.nomad_region }}.
           description: >-
-            Its servers are down, or port 4648 between the regions is closed. The other regions work.
+            The servers of that region may be down, or port 4648 may be closed between the regions.
             First look: `nomad server members`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadRegionLost'
 
-      # Different versions are no fault during an upgrade, which ends within a working day.
+      # Different versions are normal during an upgrade, which should end within a working day.
       - alert: NomadVersionSkew
         expr: |
           count by (job, nomad_cluster, nomad_region) (
@@ -490,43 +510,229 @@ groups:
           severity: info
         annotations:
           summary: >-
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has run {{ $value }} versions of Nomad for more than
-            four hours.
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} runs {{ $value }} versions of Nomad.
           description: >-
-            Finish the upgrade: servers first, then clients. First look: `nomad server members` and `nomad node status`.
+            Finish the upgrade, servers before clients. First look: `nomad server members` and `nomad node status -verbose`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVersionSkew'
 
-  - name: nomad-agents
+  - name: nomad-nodes
     rules:
-      # Longer than a reboot. A drained client was stopped on purpose. Without a leader, the servers update no state, so a
-      # client that was down still is.
+      # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
+      # To name them, replace the two placeholders by regular expressions, such as "spot|batch-.*". Keep a placeholder
+      # that you do not need, because an empty expression matches all nodes without a pool or class.
+      - record: nomad:node_ephemeral:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
+            or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
+          )
+
+      # Nodes that should work, but whose `condition` is lost or disconnected. If any exporter calls a node replaced or
+      # drained, that exporter is right, because another one may have restarted and lost its memory.
+      # Older exporters report no condition, and then a node counts as lost if it is eligible.
+      # Without a leader, the last result is kept.
+      - record: nomad:node_missing:info
+        expr: |
+          nomad:node_down:info
+          * on (job, nomad_cluster, nomad_region, agent) group_left (condition) (
+            group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="lost"}[3m]))
+            or on (job, nomad_cluster, nomad_region, agent)
+              group by (job, nomad_cluster, nomad_region, agent, condition) (last_over_time(nomad_node_condition{condition="disconnected"}[3m]))
+            or on (job, nomad_cluster, nomad_region, agent) label_replace(
+              group by (job, nomad_cluster, nomad_region, agent) (
+                last_over_time(nomad_node_eligible[3m]) == 1 and on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
+              ),
+              "condition", "lost", "", ""
+            )
+          )
+          unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_condition{condition=~"replaced|drained"}[3m])
+          unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
+          or on (job, nomad_cluster, nomad_region, agent)
+            nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+
+      # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
+      - record: nomad:client_not_ready:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (nomad:node_missing:info)
+          or (nomad:client_ready:best == 0) + 1
+            unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+            unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
+
+      # Clients that may have allocations: those that are not ready, plus the running nodes, whether eligible or not.
+      # Without a list of nodes, the ready clients take the place of the running nodes.
+      - record: nomad:cluster_clients:count
+        expr: |
+          sum by (job, nomad_cluster, nomad_region) (
+            nomad:client_not_ready:info
+            or max by (job, nomad_cluster, nomad_region) (
+              sum without (status, eligible) (last_over_time(nomad_cluster_nodes{status=~"ready|initializing"}[3m]))
+            )
+            or count by (job, nomad_cluster, nomad_region) (nomad:client_ready:best == 1)
+          )
+
+      - record: nomad:cluster_clients_not_ready:count
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
+          or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
+
+      # The task drivers that a running node has detected, and reports as unhealthy.
+      - record: nomad:node_driver_unhealthy:info
+        expr: |
+          (max by (job, nomad_cluster, nomad_region, agent, driver) (last_over_time(nomad_node_driver_healthy[3m])) == 0) + 1
+
+      # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
+      - alert: NomadClientsNotReady
+        expr: |
+          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
+          and nomad:cluster_clients_not_ready:count >= 2
+        for: 5m
+        keep_firing_for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: &clients_not_ready >-
+            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
+            of
+            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
+            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or do not reach the servers.
+          description: &what_clients_share >-
+            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
+            these clients share, such as a network or a rack.
+            First look: `nomad node status -verbose`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
+
+      # The wait is longer than a reboot. A single client raises NomadNodeDown instead.
+      - alert: NomadClientsNotReady
+        expr: |
+          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
+          and nomad:cluster_clients_not_ready:count >= 2
+          unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: *clients_not_ready
+          description: *what_clients_share
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
+
+      # The wait is longer than a reboot, or than an autoscaler needs to start a replacement.
       - alert: NomadNodeDown
         expr: |
-          max by (job, nomad_cluster, nomad_region, agent) (
-            nomad:node_down:best == 1
-            and on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad_node_eligible[3m]) == 1
-            or ALERTS{alertname="NomadNodeDown", alertstate="firing"}
-              and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
-          )
+          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_missing:info{condition="lost"})
         for: 10m
         keep_firing_for: 5m
         labels:
           severity: warning
         annotations:
           summary: >-
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is down; Nomad tries to
-            move its jobs to other clients.
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is down, and was not
+            drained.
           description: >-
-            It was not drained. Start the machine or its agent; if it is gone for good, `nomad system gc` removes it.
-            First look: `nomad node status`.
+            Start its machine or its agent, or repair its network. This alert does not say whether its allocations were
+            replaced. First look:
+            `nomad node status{{ with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
+            -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
 
-      # A page is for lost quorum only: one agent is a ticket, and a reboot is none.
+      # A disconnected node goes down when its allocations expire. This alert is kept until NomadNodeDown then fires.
+      - alert: NomadNodeDisconnected
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_missing:info{condition="disconnected"})
+        for: 10m
+        keep_firing_for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is disconnected. Nomad
+            does not know whether its allocations still run.
+          description: >-
+            Restore its connection to port 4647 of the servers, or start its machine. If a Nomad job must not run twice, do
+            not start that job elsewhere before you know that the machine is off. First look:
+            `nomad node status{{ with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
+            -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
+
+      # A draining node is ineligible, too. The wait is longer than usual maintenance.
+      - alert: NomadClientsIneligible
+        expr: |
+          max by (job, nomad_cluster, nomad_region) (
+            sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
+            / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
+          ) >= 0.5
+        for: 2h
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $value | humanizePercentage }} of the running clients of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are ineligible or draining, so they take no new
+            allocations.
+          description: >-
+            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
+            before you make them eligible again.
+            First look: `nomad node status`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
+
+      # One alert for all such clients. A client counts only after five minutes, because every client that dies looks
+      # like this until it misses its heartbeat, and in a large fleet some client is always dying.
+      - alert: NomadClientsUnreachable
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (nomad:client_unreachable:info and nomad:client_unreachable:info offset 5m)
+        for: 5m
+        keep_firing_for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} cannot be polled, although the servers receive
+            heartbeats.
+          description: >-
+            {{ with printf "topk(5, nomad:client_unreachable:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
+            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
+            First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
+
+      # One alert for each driver, because a bad update breaks a driver on all clients at once. A client counts only after
+      # five minutes, because a new machine may start Nomad before Docker.
+      - alert: NomadDriverUnhealthy
+        expr: |
+          count by (job, nomad_cluster, nomad_region, driver) (
+            nomad:node_driver_unhealthy:info and nomad:node_driver_unhealthy:info offset 5m
+          )
+        for: 5m
+        keep_firing_for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The task driver {{ $labels.driver }} is unhealthy on {{ $value }}
+            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            Nomad places no allocation there that needs this driver.
+          description: >-
+            {{ with printf "topk(5, nomad:node_driver_unhealthy:info{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ .Labels.agent }}{{ end }}. {{ end }}Repair what the driver depends on, such as
+            the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
+
+  - name: nomad-agents
+    rules:
+      # One agent is only a warning, and the wait is longer than a reboot.
       - alert: NomadAgentNotLive
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_not_live:timestamp{role!="client"}
-            or nomad:agent_not_live:timestamp > time() - 86400
+            (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
+            unless nomad:client_unreachable:info
           )
         for: 10m
         keep_firing_for: 3m
@@ -534,21 +740,22 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does not
-            respond to any exporter.
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            not respond to any exporter.
           description: >-
-            The agent, its machine or the network to it is down. Restart a server that still runs only if
-            `nomad-exporter check quorum` allows it. First look: `systemctl status nomad` on the machine.
+            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
 
-      # Without a leader in the cluster, that alert fires instead.
+      # If no server has a leader, NomadNoLeader fires instead.
       - alert: NomadLeaderContactLost
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_ready:best == 0
+            nomad:agent_ready:best{role!="client"} == 0
             and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
               last_over_time(nomad_agent_verdict_reason{verdict="ready", reason=~"leader_contact_lost|leader_unreachable|no_leader"}[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             )
             and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 1
           )
@@ -559,20 +766,20 @@ groups:
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
-            not reach the leader that the others have.
+            not reach the leader, although another server does.
           description: >-
-            Its vote does not count, so stop no other server. Open port 4647 between it and the leader.
-            First look: `nomad operator raft list-peers`.
+            Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
+            leader. First look: `nomad operator raft list-peers`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
 
-      # A full disk, a state machine that hangs, or more entries left than --verdict.max-apply-lag.
+      # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
       - alert: NomadApplyLag
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_ready:best == 0
+            nomad:agent_ready:best{role!="client"} == 0
             and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
               last_over_time(nomad_agent_verdict_reason{verdict="ready", reason="raft_apply_lag"}[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             )
           )
         for: 5m
@@ -582,36 +789,37 @@ groups:
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            responds, but does not keep up with its leader.
+            responds, but does not keep up with the Raft log.
           description: >-
-            It does not store or apply new entries, so its vote does not count: stop no other server.
+            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow.
             First look: `df -h` on this server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
-      # A busy machine or a lossy network. Gossip then marks healthy servers as failed.
+      # The usual causes are a busy machine and a network that loses packets.
       - alert: NomadGossipUnhealthy
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member) (
             last_over_time(nomad_agent_serf_health_score[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 1
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is
-            slow to answer gossip, and may take healthy servers for failed ones.
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} misses
+            gossip probes, and may report healthy servers as failed.
           description: >-
-            Its gossip health score is {{ $value }}; 0 is healthy. First look: CPU and lost UDP packets of its machine.
+            Its gossip health score is {{ $value }}, and 0 is healthy. First look: `uptime` and `netstat -su` on this server,
+            for its load and its lost UDP packets.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipUnhealthy'
 
-      # A cluster without any key is a choice; one server without it is cut off from the others' gossip.
+      # A cluster without any gossip key is a choice, but a single server without the key is a mistake.
       - alert: NomadGossipEncryptionOff
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member) (
             last_over_time(nomad_agent_serf_encrypted[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
         for: 5m
@@ -619,14 +827,15 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            gossips without encryption, unlike its peers, and does not reach them.
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            not encrypt its gossip, although another server of the cluster does.
           description: >-
-            Add the key, `encrypt` in the block `server`, and restart it if `nomad-exporter check quorum` allows it.
-            First look: `nomad server members`.
+            First look: `nomad server members`. Add the gossip key as `encrypt` to the block `server`, which needs a restart.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
 
-      # A cluster without ACLs is a choice; one agent without them accepts anybody.
+      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
       - alert: NomadAclOff
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member) (
@@ -639,14 +848,15 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} accepts
-            requests without a token, unlike the other agents.
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
+            ACLs disabled, although another agent of the cluster has them enabled.
           description: >-
-            Its block `acl` is missing or off. Restart a server only if `nomad-exporter check quorum` allows it.
-            First look: the agent's configuration.
+            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
 
-      # An expired certificate is past zero, and fires too.
+      # This alert also fires after the certificate has expired.
       - alert: NomadCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member) (
@@ -657,15 +867,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: >-
+          summary: &certificate_expires >-
             The certificate of {{ or $labels.member $labels.agent }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} expires in {{ $value | humanizeDuration }}; then
-            nobody reaches this agent.
-          description: >-
-            Renew it, then `systemctl reload nomad`; no restart is needed.
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          description: &renew_certificate >-
+            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
+            `systemctl reload nomad` on the agent's machine. No restart is needed.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
 
-      # Time for a renewal by hand.
+      # A week leaves time to renew the certificate by hand.
       - alert: NomadCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member) (
@@ -676,16 +887,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: >-
-            The certificate of {{ or $labels.member $labels.agent }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} expires in {{ $value | humanizeDuration }}.
-          description: >-
-            Renew it, then `systemctl reload nomad`; no restart is needed.
+          summary: *certificate_expires
+          description: *renew_certificate
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
 
   - name: nomad-exporter
     rules:
-      # By an inventory of jobs seen before: absent() loses labels, and one job would hide another.
+      # The rule remembers the scrape jobs of the last day. With absent(), the alert would have no labels, and one
+      # scrape job would hide the loss of another.
       - alert: NomadExporterDown
         expr: |
           group by (job) (last_over_time(nomad_exporter_build_info[1d]))
@@ -696,12 +905,13 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            No exporter of the job {{ $labels.job }} is scraped: Nomad may work, but nobody watches it.
+            Prometheus scrapes no exporter of the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
-            Until it is back, no other alert about Nomad can fire. First look: `systemctl status nomad-exporter`.
+            Until an exporter is back, no other alert of this scrape job can fire.
+            First look: `systemctl status nomad-exporter` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
 
-      # No name of a job is fixed: a target that once had our build information is ours.
+      # The scrape job can have any name. A target is an exporter if it has had nomad_exporter_build_info.
       - alert: NomadExporterDown
         expr: |
           max by (job, instance) (last_over_time(up[3m])) == 0
@@ -711,12 +921,12 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} of the job {{ $labels.job }} is not scraped.
+            Prometheus cannot scrape the exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}.
           description: >-
-            It is down, or Prometheus cannot reach it. First look: `systemctl status nomad-exporter` on its machine.
+            The exporter may be down, or cut off from Prometheus. First look: `systemctl status nomad-exporter` on its machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
 
-      # All verdicts are then unknown, and unknown pages nobody else.
+      # All verdicts are then unknown, and an unknown verdict raises no other alert.
       - alert: NomadExporterStalled
         expr: |
           group by (job) (last_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m]))
@@ -727,12 +937,13 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The exporters of the job {{ $labels.job }} serve metrics, but poll no agent: nobody watches Nomad.
+            The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent, so the state of Nomad is
+            unknown.
           description: >-
-            Restart the exporters, not Nomad. First look: `journalctl -u nomad-exporter -e`.
+            Restart the exporters, not Nomad. First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
-      # The polls of a few agents can stall while those of the others go on.
+      # The polls of a few agents can stall while those of the other agents go on.
       - alert: NomadExporterStalled
         expr: |
           count by (job, instance) (
@@ -747,19 +958,20 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} of the job {{ $labels.job }} no longer polls {{ $value }} agents.
+            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer polls {{ $value }} of its agents.
           description: >-
-            What it says of them is old. Restart the exporter, not Nomad. First look: `journalctl -u nomad-exporter -e`.
+            What the exporter says about these agents is out of date. Restart the exporter, not Nomad.
+            First look: `journalctl -u nomad-exporter -e` on its machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
-      # A page needs all exporters to see the fault, so one that is cut off must not go unnoticed. Those that monitor one
-      # agent each cannot agree.
+      # A critical alert needs all exporters to see the fault, so an exporter with a wrong view must not go unnoticed.
+      # Exporters that monitor only one agent are left out, because each of them sees something else.
       - alert: NomadExportersDisagree
         expr: |
           count by (job, nomad_cluster, nomad_region) (
             group by (job, nomad_cluster, nomad_region, state) (
               last_over_time(nomad_cluster_state{state!="unknown"}[3m]) == 1
-              and on (job, instance) nomad:agent_info:view{exporter=""}
+              and on (job, instance) nomad:exporter_info:view{exporter=""}
             )
           ) > 1
         for: 10m
@@ -767,14 +979,14 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Exporters of the job {{ $labels.job }} see {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} in
-            {{ $value }} different states.
+            The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            in {{ $value }} different states.
           description: >-
-            One of them is cut off, or monitors other agents, and may prevent a page.
-            First look: `curl -s localhost:9441/health/quorum` on each exporter.
+            An exporter may be cut off, or may monitor other agents. Its view can prevent a critical alert.
+            First look: `curl -s localhost:9441/health/quorum` on the machine of each exporter.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExportersDisagree'
 
-      # One alert for a reason: a rejected token concerns every agent. Dead agents have their own.
+      # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
       - alert: NomadPollFailing
         expr: |
           count by (job, nomad_cluster, nomad_region, reason) (
@@ -788,21 +1000,21 @@ groups:
               )
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
             )
-            unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_live:best == 0
+            unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
           )
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: >-
-            Polls of {{ $value }} live agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fail:
-            {{ $labels.reason }}.
+            Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fail with the reason {{ $labels.reason }}.
           description: >-
-            The agents respond, but the exporter lacks a part of what it needs. Restart no agent for it.
-            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
+            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
 
-      # At once: verdicts outlast the fault only until --poll.max-age.
+      # This alert does not wait, because the verdicts expire --poll.max-age after the last answer.
       - alert: NomadAllPollsFailing
         expr: |
           min by (job, nomad_cluster, nomad_region) (
@@ -822,14 +1034,14 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The exporter reaches no agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, because of its own
-            certificate, proxy or name server; Nomad may work.
+            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
+            state of Nomad is unknown. Polls fail because of TLS, credentials, DNS, a proxy or an internal error.
           description: >-
-            Soon all agents count as not ready, and a load balancer that asks the exporter stops using them. Do not restart
-            Nomad. First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
+            them. Do not restart Nomad. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
 
-      # By its validity: a workload identity lives for an hour, and is renewed long before its end.
+      # The threshold is a share of the validity, because a workload identity lives for only an hour.
       - alert: NomadExporterTokenExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (
@@ -844,14 +1056,14 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} expires in
-            {{ $value | humanizeDuration }}; then it knows only whether agents live.
+            The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
           description: >-
-            Write a new one to the token file; no restart is needed.
-            First look: `nomad acl token self` with this token.
+            Without a valid token, the exporter can read only the health of the agents. Write a new token to the token file.
+            No restart is needed. First look: `nomad acl token self`, with the exporter's token in NOMAD_TOKEN.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
 
-      # All polls of the cluster fail with it.
+      # This alert is critical, because all polls that use the certificate will fail.
       - alert: NomadExporterCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (
@@ -862,14 +1074,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: >-
-            The exporter's certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} expires in
-            {{ $value | humanizeDuration }}; then nobody watches this cluster.
-          description: >-
-            Replace the files; no restart is needed.
+          summary: &client_certificate_expires >-
+            The exporter's client certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          description: &replace_client_certificate >-
+            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
+            key. No restart is needed.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
-      # Time for a renewal by hand.
+      # A week leaves time to renew the certificate by hand.
       - alert: NomadExporterCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (
@@ -880,14 +1093,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: >-
-            The exporter's certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} expires in
-            {{ $value | humanizeDuration }}.
-          description: >-
-            Replace the files; no restart is needed.
+          summary: *client_certificate_expires
+          description: *replace_client_certificate
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
-      # The next restart would fail, or accept an emptied file.
+      # At its next start, the exporter would fail, or would accept an emptied file.
       - alert: NomadExporterReloadFailed
         expr: |
           max by (job, instance) (last_over_time(nomad_exporter_config_last_reload_successful[3m])) == 0
@@ -896,13 +1106,13 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} could not load its changed configuration, and goes on with the previous
-            one.
+            The exporter {{ $labels.instance }} could not load its changed configuration, and still uses the previous one.
           description: >-
-            Do not restart it before the file is right. First look: `nomad-exporter --config.check` with the same options.
+            Do not restart the exporter before the configuration is correct.
+            First look: `journalctl -u nomad-exporter -e` on its machine, which shows the error.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterReloadFailed'
 
-      # After a restart, an exporter knows no agent until a seed answers: no other alert about this cluster can fire.
+      # After a restart, an exporter knows no agent until a seed answers, so no other alert about the cluster can fire.
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
@@ -913,13 +1123,14 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            No agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is discovered: nobody watches this cluster.
+            The exporter has discovered no agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
+            cluster is not monitored.
           description: >-
-            Nomad may work, or all its servers may be down.
-            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+            All servers may be down, or only the exporter may be unable to read them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
 
-      # Longer than an election or a reboot. The agents that are known stay monitored.
+      # The wait is longer than an election or a reboot.
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing[3m]))
@@ -928,13 +1139,13 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Discovery of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fails: new agents are not monitored.
+            The discovery of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fails, so new agents are not monitored.
           description: >-
-            The known agents still are. Do not restart the exporter: it would forget them.
-            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+            The exporter still polls the agents that it knows. Do not restart the exporter, because it would forget them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDiscoveryFailing'
 
-      # Longer than the reboot of a seed. Nothing else shows this fault before the exporter's next start.
+      # The wait is longer than the reboot of a seed. No other alert shows this fault before the exporter's next start.
       - alert: NomadSeedsDown
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
@@ -944,14 +1155,14 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            No seed of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} answers: after a restart, the exporter
+            No seed of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} answers. After a restart, the exporter
             would find no agent.
           description: >-
-            Discovery still works through the servers that it knows. Do not restart the exporter before a seed answers.
-            First look: `curl -s localhost:9441/` on the exporter, which names the seed.
+            Discovery goes on through the servers that the exporter already knows. Do not restart the exporter before a seed
+            answers. First look: `curl -s localhost:9441/` on the exporter's machine, which names the seed.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSeedsDown'
 
-      # A network that is missing in the configuration, or a stranger.
+      # Either a network is missing from the configuration, or a stranger has joined the cluster.
       - alert: NomadAgentsRefused
         expr: |
           max by (job, nomad_cluster, nomad_region, reason) (last_over_time(nomad_exporter_discovery_refused_agents[3m])) > 0
@@ -960,9 +1171,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $value }} agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not monitored:
-            {{ $labels.reason }}.
+            The exporter refuses to poll {{ $value }} of the agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }},
+            with the reason {{ $labels.reason }}.
           description: >-
-            They received no token. Find out whose they are before you allow them.
-            First look: `curl -s localhost:9441/` on the exporter, which names the remedy.
+            The exporter sends these agents no token. Find out whose they are before you allow them.
+            First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'

@@ -169,15 +169,15 @@ def test_incident(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 
 SUMMARIES = {
     ("all servers killed", "NomadQuorumLost"): (
-        "prod/global has no quorum: 0 of 3 servers respond; running jobs go on, nothing new is placed.",
-        "Not responding: s1.global, s2.global, s3.global. Start them, and restart no server that runs.",
+        "Cluster prod/global has no quorum: 0 of 3 servers respond. Nomad cannot place or replace allocations.",
+        "Not responding: s1.global, s2.global, s3.global. Start the servers that are down, and restart no",
     ),
     ("client killed", "NomadNodeDown"): (
-        "Client c1 of prod/global is down; Nomad tries to move its jobs to other clients.",
-        "It was not drained.",
+        "Client c1 of prod/global is down, and was not drained.",
+        "Start its machine or its agent",
     ),
     ("six of ten clients without power", "NomadClientsNotReady"): (
-        "6 of 10 clients of prod/global are down or without servers; their jobs move to the others.",
+        "6 of 10 clients of prod/global are down or do not reach the servers.",
         "Among them: c",
     ),
 }

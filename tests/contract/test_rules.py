@@ -279,13 +279,13 @@ WHOLE = [
     ),
     RuleTest(
         "dead client with the name of a server is one alert",
-        changed(renamed(healthy(), "c1", "c1-0a1b2c3d"), *down("c1"), flat("nomad_agent_live.*agent=.c1", 0)),
+        changed(renamed(healthy(), "c1", "c1-0a1b2c3d"), *down("1"), flat("nomad_agent_live.*agent=.c1", 0)),
         {20: {("NomadNodeDown", WARNING): 1}},
     ),
     RuleTest(
-        "client of several regions that only the exporter does not reach is not live",
+        "client of several regions that only the exporter does not reach is unreachable",
         changed(renamed(healthy(), "c1", "c1.global"), flat("nomad_agent_live.*agent=.c1", 0)),
-        {20: {("NomadAgentNotLive", WARNING): 1}},
+        {20: {("NomadClientsUnreachable", WARNING): 1}},
     ),
     RuleTest(
         "exporters that disagree are a ticket",
@@ -316,6 +316,13 @@ def test_promtool_finds_no_fault() -> None:
     )
 
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
+def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
+    sizes = {group["name"]: len(group["rules"]) for group in yaml.safe_load(file.read_text())["groups"]}
+
+    assert {name: size for name, size in sizes.items() if size > 20} == {}
 
 
 def test_demo_has_a_copy() -> None:

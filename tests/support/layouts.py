@@ -29,6 +29,9 @@ class Condition(Enum):
 EXPORTER_GONE = {Condition.OFF, Condition.GONE, Condition.DRAINED}
 RESPONDS = {Condition.FINE, Condition.CUT}
 
+NODE_CONDITIONS = {Condition.FINE: "ready", Condition.DRAINED: "drained"}
+"""How an exporter judges the node of a machine. Any other machine is lost."""
+
 
 @dataclass(frozen=True)
 class Machine:
@@ -191,5 +194,7 @@ def _nodes(labels: str, clients: Fleet) -> Iterator[tuple[str, float | None]]:
         for each in ("ready", "down", "disconnected"):
             yield f'nomad_node_status{{{labels},agent="{client.name}",status="{each}"}}', int(each == status)
         yield f'nomad_node_eligible{{{labels},agent="{client.name}"}}', int(is_eligible)
+        condition = NODE_CONDITIONS.get(client.condition, "lost")
+        yield f'nomad_node_condition{{{labels},agent="{client.name}",condition="{condition}"}}', 1
     for (status, eligible), number in counts.items():
         yield f'nomad_cluster_nodes{{{labels},status="{status}",eligible="{eligible}"}}', number

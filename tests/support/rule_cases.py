@@ -82,9 +82,14 @@ def not_ready(server: str, reason: str) -> list[Change]:
     ]
 
 
-def down(clients: str) -> list[Change]:
-    """Return the changes if the servers see clients, such as ``c[12]``, as down."""
-    return [flat(f"node_status.*agent=.{clients}.*down", 1), flat(f"node_status.*agent=.{clients}.*ready", 0)]
+def down(clients: str, condition: str = "lost") -> list[Change]:
+    """Return the changes if the servers see some of the four clients, such as ``12`` for c1 and c2, as down."""
+    return [
+        flat(f"node_status.*agent=.c[{clients}].*down", 1),
+        flat(f"node_status.*agent=.c[{clients}].*ready", 0),
+        flat(f"node_condition.*agent=.c[{clients}].*{condition}", 1),
+        flat("nomad_cluster_nodes.*ready.*true", 4 - len(clients)),
+    ]
 
 
 def elections(number: int) -> Sequence[Segment]:
@@ -93,7 +98,7 @@ def elections(number: int) -> Sequence[Segment]:
 
 
 CASES = [
-    Case("NomadQuorumLost", CRITICAL, [flat("nomad_cluster_failure_tolerance", -1)], has_better_view=True),
+    Case("NomadQuorumLost", CRITICAL, [flat("nomad_cluster_failure_tolerance", -1)], delay=1, has_better_view=True),
     Case(
         "NomadNoLeader",
         CRITICAL,
@@ -134,9 +139,17 @@ CASES = [
             (r"nomad_agent_info.*agent=.c1.*1\.10\.5", [(1, 400)]),
         ],
     ),
-    Case("NomadClientsNotReady", WARNING, down("c[12]"), others={("NomadNodeDown", WARNING): 2}),
-    Case("NomadClientsNotReady", CRITICAL, down("c[123]")),
-    Case("NomadNodeDown", WARNING, down("c1")),
+    Case("NomadClientsNotReady", WARNING, down("12"), others={("NomadNodeDown", WARNING): 2}),
+    Case("NomadClientsNotReady", CRITICAL, down("123")),
+    Case("NomadNodeDown", WARNING, down("1")),
+    Case("NomadNodeDisconnected", WARNING, down("1", "disconnected")),
+    Case(
+        "NomadClientsIneligible",
+        WARNING,
+        [("nomad_cluster_nodes.*true", [(1, 200)]), ("nomad_cluster_nodes.*false", [(3, 200)])],
+    ),
+    Case("NomadClientsUnreachable", WARNING, [flat("nomad_agent_live.*agent=.c1", 0)], delay=5, has_better_view=True),
+    Case("NomadDriverUnhealthy", WARNING, [flat("driver_healthy.*agent=.c1", 0)], delay=5, has_better_view=True),
     Case("NomadAgentNotLive", WARNING, [flat("nomad_agent_live.*agent=.s3", 0)], has_better_view=True),
     Case("NomadLeaderContactLost", WARNING, not_ready("s2", "leader_contact_lost"), has_better_view=True),
     Case("NomadApplyLag", WARNING, not_ready("s2", "raft_apply_lag"), has_better_view=True),
@@ -185,6 +198,9 @@ CASES = [
 ]
 
 ABSENT_AT_FIRST = (
+    *(f'nomad_node_condition{{ABOUT,nomad_region="global",agent="c{number}",condition="lost"}}' for number in "123"),
+    'nomad_node_condition{ABOUT,nomad_region="global",agent="c1",condition="disconnected"}',
+    'nomad_cluster_nodes{ABOUT,nomad_region="global",status="ready",eligible="false"}',
     'nomad_exporter_discovery_agents{TARGET,nomad_cluster="lab",nomad_region="unknown",state="polled"}',
     'nomad_exporter_discovery_failing{ABOUT,nomad_region="global",reason="refused"}',
     'nomad_exporter_discovery_answering_seeds{ABOUT,nomad_region="global"}',

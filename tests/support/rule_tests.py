@@ -168,6 +168,7 @@ def _node(labels: str) -> Mapping[str, float | str]:
     return {
         **_by_label("nomad_node_status", labels, "status", {"ready": 1, "down": 0}),
         f"nomad_node_eligible{{{labels}}}": 1,
+        f'nomad_node_driver_healthy{{{labels},driver="docker"}}': 1,
     }
 
 

@@ -41,8 +41,17 @@ def of_job(name: str, severity: str = "warning", **labels: str) -> Labels:
 
 JOB_DOWN = of_job("NomadJobDown")
 CRITICAL_JOB_DOWN = of_job("NomadJobDown", "critical")
+NODE_DOWN = alert("NomadNodeDown", "warning", agent="c1", **CLUSTER)
+DISCONNECTED = alert("NomadNodeDisconnected", "warning", agent="c1", **CLUSTER)
+OUT_OF_MEMORY = of_job("NomadTaskOutOfMemory", nomad_job="leak", task_group="api", task="app")
+RESTARTING = {**OUT_OF_MEMORY, "alertname": "NomadTaskRestarting"}
 
 INHIBITED = {
+    "no leader, unreachable clients": (NO_LEADER, alert("NomadClientsUnreachable", "warning", **CLUSTER)),
+    "no leader, unknown allocations": (NO_LEADER, of_job("NomadAllocationsUnknown", nomad_job="edge")),
+    "most clients, disconnected client": (LATE_CLIENTS, DISCONNECTED),
+    "dead client, disconnected before": (NODE_DOWN, DISCONNECTED),
+    "out of memory, restarts": (OUT_OF_MEMORY, RESTARTING),
     "no leader, late clients": (NO_LEADER, LATE_CLIENTS),
     "no leader, lost contact": (NO_LEADER, alert("NomadLeaderContactLost", "warning", agent="s1", **CLUSTER)),
     "no leader, lag": (NO_LEADER, alert("NomadApplyLag", "warning", agent="s1", **CLUSTER)),
@@ -55,7 +64,7 @@ INHIBITED = {
         alert("NomadAllPollsFailing", **CLUSTER),
         alert("NomadPollFailing", "warning", reason="proxy", **CLUSTER),
     ),
-    "page, ticket": (LATE_CLIENTS, {**LATE_CLIENTS, "severity": "warning"}),
+    "critical alert, warning": (LATE_CLIENTS, {**LATE_CLIENTS, "severity": "warning"}),
     "no leader, overdue job": (NO_LEADER, of_job("NomadPeriodicJobOverdue")),
     "no leader, unread jobs": (NO_LEADER, alert("NomadJobsUnread", "warning", **CLUSTER)),
     "failed polls, unread jobs": (
@@ -69,6 +78,14 @@ INHIBITED = {
 }
 
 KEPT = {
+    "dead client, another disconnected": (NODE_DOWN, {**DISCONNECTED, "agent": "c2"}),
+    "dead client, namesake in another region": (NODE_DOWN, {**DISCONNECTED, "nomad_region": "us"}),
+    "out of memory, restarts of another task": (OUT_OF_MEMORY, {**RESTARTING, "task": "proxy"}),
+    "job down, out of memory": (JOB_DOWN, {**OUT_OF_MEMORY, "nomad_job": "web"}),
+    "certificate of a namesake": (
+        alert("NomadCertificateExpiring", agent="ubuntu", member="c1", **CLUSTER),
+        alert("NomadCertificateExpiring", "warning", agent="ubuntu", member="c2", **CLUSTER),
+    ),
     "some clients, dead client": (
         {**LATE_CLIENTS, "severity": "warning"},
         alert("NomadNodeDown", "warning", agent="c1", **CLUSTER),
@@ -116,7 +133,13 @@ def test_alerts_about_different_things_are_both_sent(
     assert all(labels in active for labels in sent)
 
 
-GUESSES = ("NomadAllocationsQueued", "NomadAllocationsPending", "NomadAllocationsFailing", "NomadTaskRestarting")
+GUESSES = (
+    "NomadAllocationsQueued",
+    "NomadAllocationsPending",
+    "NomadAllocationsFailing",
+    "NomadAllocationsUnknown",
+    "NomadTaskRestarting",
+)
 
 ABOUT_A_JOB = [
     (rule["alert"], rule["labels"]["severity"]) for rule in load_alerts([JOB_RULES]) if "nomad_job" in rule["expr"]
@@ -171,6 +194,21 @@ def test_job_that_goes_down_does_not_wait_for_its_earlier_notification(alertmana
     alerts = [of_job("NomadDeploymentAwaitsPromotion"), JOB_DOWN]
 
     assert notifications(alertmanager, alerts, "earlier") == [("tickets", ["web"]), ("tickets", ["web"])]
+
+
+def test_warnings_about_the_clients_of_a_region_are_one_notification(alertmanager: Alertmanager) -> None:
+    alerts = [
+        NODE_DOWN,
+        {**DISCONNECTED, "agent": "c2"},
+        *(alert(name, "warning", **CLUSTER) for name in ("NomadClientsIneligible", "NomadClientsUnreachable")),
+        *(alert("NomadDriverUnhealthy", "warning", driver=driver, **CLUSTER) for driver in ("docker", "exec")),
+    ]
+    alertmanager.send([{**labels, "job": "clients"} for labels in alerts])
+
+    def sizes() -> list[tuple[str, int]]:
+        return [(receiver, len(members)) for receiver, members in alertmanager.groups("clients")]
+
+    eventually(lambda: sizes() == [("tickets", len(alerts))])
 
 
 def seconds(duration: str) -> int:

@@ -1,0 +1,118 @@
+"""A region whose clients change over time, as the series of the exporters that read its list of nodes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+
+from nomad_exporter.regions.nodes.node import NODE_STATUSES
+from tests.support.rule_tests import Segment, Series
+
+Samples = Mapping[str, float]
+"""The value of each series at one time."""
+
+STATUSES = {"lost": "down", "drained": "down", "replaced": "down", "disconnected": "disconnected"}
+"""The status of a node by its condition. With any other condition, a node is ready."""
+
+
+@dataclass(frozen=True)
+class Client:
+    """A node, and its discovered agent. The agent responds while the node is ready, unless it is behind NAT."""
+
+    agent: str
+    condition: str = "ready"
+    _: KW_ONLY
+    own_name: str = ""
+    pool: str = "default"
+    node_class: str = ""
+    was_made_ineligible: bool = False
+    is_behind_nat: bool = False
+    is_polled: bool = True
+    drivers: Mapping[str, bool] = field(default_factory=dict)
+
+    @property
+    def status(self) -> str:
+        return STATUSES.get(self.condition, "ready")
+
+    @property
+    def is_eligible(self) -> bool:
+        return not self.was_made_ineligible and self.condition not in ("draining", "ineligible", "drained")
+
+
+@dataclass(frozen=True)
+class Exporter:
+    """An exporter, and the region that it monitors. An older exporter reports no conditions."""
+
+    instance: str = "e1:9441"
+    cluster: str = "prod"
+    region: str = "global"
+    has_conditions: bool = True
+
+    def sees(self, *clients: Client, has_leader: bool = True) -> Samples:
+        """Return one scrape. Without a leader, it has no series of nodes."""
+        samples = {
+            f'nomad_exporter_build_info{{job="nomad",instance="{self.instance}"}}': 1,
+            f"nomad_cluster_has_leader{{{self._labels}}}": int(has_leader),
+            f"nomad_agent_live{{{self._agent_labels('s1')}}}": 1,
+            f'nomad_agent_info{{{self._labels},agent="s1",member="s1.{self.region}",role="server"}}': 1,
+        }
+        for client in clients:
+            if client.is_polled:
+                samples.update(self._of_agent(client, has_leader=has_leader))
+            if has_leader:
+                samples.update(self._of_node(client))
+        if has_leader:
+            samples.update(self._counts(clients))
+        return samples
+
+    @property
+    def _labels(self) -> str:
+        return f'job="nomad",instance="{self.instance}",nomad_cluster="{self.cluster}",nomad_region="{self.region}"'
+
+    def _agent_labels(self, agent: str) -> str:
+        return f'job="nomad",instance="{self.instance}",nomad_cluster="{self.cluster}",agent="{agent}"'
+
+    def _of_agent(self, client: Client, *, has_leader: bool) -> Iterator[tuple[str, int]]:
+        is_live = client.status == "ready" and not client.is_behind_nat
+        member = client.own_name or client.agent
+        yield f"nomad_agent_live{{{self._agent_labels(client.agent)}}}", int(is_live)
+        yield f"nomad_agent_ready{{{self._agent_labels(client.agent)}}}", int(is_live and has_leader)
+        yield f'nomad_agent_info{{{self._labels},agent="{client.agent}",member="{member}",role="client"}}', 1
+
+    def _of_node(self, client: Client) -> Iterator[tuple[str, int]]:
+        labels = f'{self._labels},agent="{client.agent}"'
+        for status in ("down", "disconnected"):
+            yield f'nomad_node_status{{{labels},status="{status}"}}', int(client.status == status)
+        yield f"nomad_node_eligible{{{labels}}}", int(client.is_eligible)
+        yield f'nomad_node_info{{{labels},node_id="id-of-{client.agent}"}}', 1
+        if client.own_name:
+            yield f'nomad_node_name_info{{{labels},member="{client.own_name}"}}', 1
+        if self.has_conditions:
+            place = f'node_pool="{client.pool}",node_class="{client.node_class}"'
+            yield f'nomad_node_condition{{{labels},condition="{client.condition}",{place}}}', 1
+        for driver, is_healthy in client.drivers.items():
+            yield f'nomad_node_driver_healthy{{{labels},driver="{driver}"}}', int(is_healthy)
+
+    def _counts(self, clients: Sequence[Client]) -> Iterator[tuple[str, int]]:
+        counts = Counter((client.status, client.is_eligible) for client in clients)
+        for status in NODE_STATUSES:
+            for is_eligible in (True, False):
+                labels = f'{self._labels},status="{status}",eligible="{str(is_eligible).lower()}"'
+                yield f"nomad_cluster_nodes{{{labels}}}", counts[status, is_eligible]
+
+
+def over_time(*phases: tuple[float, Samples]) -> Series:
+    """Return the series of phases that follow each other. A phase is its minutes, and what each of its scrapes has."""
+    keys = dict.fromkeys(key for _, samples in phases for key in samples)
+    return {key: [*_segments(key, phases)] for key in keys}
+
+
+def _segments(key: str, phases: Sequence[tuple[float, Samples]]) -> Iterator[Segment]:
+    for minutes, samples in phases:
+        if key in samples:
+            yield samples[key], minutes
+        else:
+            # The end of a series takes the place of one sample.
+            yield "stale", 0
+            yield None, minutes - 1
