@@ -6,6 +6,7 @@ The log and the status page each derive their own text from an event.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -14,7 +15,7 @@ from nomad_exporter.agents.events import Change
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.job_events import AnyJobEvent, JobChange
 from nomad_exporter.changes.node_events import NodeEvent
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.agent import AgentKey, unique_name
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.verdict import Verdict
@@ -84,8 +85,10 @@ class CombinedEvent:
 
     @property
     def agent_names(self) -> list[str]:
-        """The names of the agents, without their clusters."""
-        return [name for _, name in self.agents]
+        """The names of the agents. A name that several of them have includes the cluster."""
+        counts = Counter(name for _, name in self.agents)
+        shared = {name for name, count in counts.items() if count > 1}
+        return [unique_name(agent, shared) for agent in self.agents]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

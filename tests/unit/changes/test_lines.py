@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from nomad_exporter.changes.events import OmittedEvents, VerdictEvent
+from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.changes.events import CombinedEvent, OmittedEvents, PollEvent, VerdictEvent
 from nomad_exporter.changes.fleet_state import LOGGED_QUESTIONS
 from nomad_exporter.changes.lines import CLUSTER_LINES, VERDICT_EVENTS, line_fields
 from nomad_exporter.verdicts.cluster import ClusterStatus
@@ -34,3 +35,11 @@ def test_default_cluster_is_not_named() -> None:
     event = OmittedEvents(subject=("default", "s1"), event_name="term", count=7)
 
     assert line_fields(event) == {"event": "truncated", "of": "term", "changes": "7", "agent": "s1"}
+
+
+def test_combined_line_tells_agents_with_equal_names_apart() -> None:
+    agents = (("lab", "s1"), ("prod", "s1"), ("prod", "s2"))
+
+    fields = line_fields(CombinedEvent(PollEvent(agents[0], Change(Event.RESTARTED)), agents))
+
+    assert fields["names"] == "lab/s1,prod/s1,s2"
