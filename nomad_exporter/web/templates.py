@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from nomad_exporter import __version__
 from nomad_exporter.base.text import printable
 from nomad_exporter.server.http import HTML, Request, Response
+from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -38,7 +39,7 @@ def _environment() -> Environment:
     # The import takes 4 MB and 60 ms, and few exporters ever serve HTML. So it waits for the first page.
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
-    return Environment(
+    environment = Environment(
         loader=PackageLoader(__package__),
         autoescape=True,
         auto_reload=False,
@@ -47,6 +48,8 @@ def _environment() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
+    environment.globals["recovery_guide"] = OUTAGE_RECOVERY_GUIDE
+    return environment
 
 
 def _finalize(value: object) -> object:

@@ -54,7 +54,7 @@ class Watcher:
         def send(path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
             self.requests.append((agent.address.host, path))
             for name, each in self.cluster.world.agents.items():
-                if each.is_running and each.setup.url == str(agent.address):
+                if each.is_running and each.accepts_connections and each.setup.url == str(agent.address):
                     return self.tamper(
                         path, ModelTransport(NomadApi(self.cluster), name).get(path, seconds, body_limit)
                     )

@@ -11,10 +11,12 @@ from playwright.sync_api import Browser
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.jobs.model import Capability
 from nomad_exporter.verdicts.jobs.region import GapReason
+from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.web.status.page import status
 from tests.support.browser import ColorScheme, browser, opened
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import running
+from tests.support.node_lists import down, node, site_with_nodes, with_docker_down
 from tests.support.pages import NOW, get
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
 from tests.support.waiting import eventually
@@ -69,7 +71,7 @@ def test_reader_follows_the_reason_to_its_remedy(demo: Demo, chromium: Browser) 
         page.page.get_by_role("link", name="quorum_lost").first.click()
 
         assert page.page.url.endswith("/reasons#quorum_lost")
-        assert "raft/peers.json" in page.page.locator(":target + dd + dd").inner_text()
+        assert page.page.locator(":target + dd + dd a").get_attribute("href") == OUTAGE_RECOVERY_GUIDE
 
 
 @pytest.mark.parametrize("anchor", ["NomadQuorumLost", "nomadquorumlost"])
@@ -139,6 +141,21 @@ def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
         assert MARKUP in page.page.get_by_role("heading", level=1).inner_text()
+        assert page.accessibility_problems() == []
+        assert (page.requests, page.console) == ([file.as_uri()], [])
+        assert page.width <= width
+
+
+@pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (NARROW, "dark")])
+def test_nodes_with_odd_names_are_accessible_and_fit(
+    chromium: Browser, tmp_path: Path, width: int, scheme: ColorScheme
+) -> None:
+    site = site_with_nodes(down(MARKUP), with_docker_down("x" * 200), node("שלום", eligible=False, pool="p" * 120))
+    file = tmp_path / "status.html"
+    file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
+
+    with opened(chromium, file.as_uri(), width, scheme) as page:
+        assert MARKUP in page.page.get_by_role("table", name="Nodes").inner_text()
         assert page.accessibility_problems() == []
         assert (page.requests, page.console) == ([file.as_uri()], [])
         assert page.width <= width

@@ -10,7 +10,7 @@ from nomad_exporter.verdicts.nodes.conditions import NodeCondition
 from nomad_exporter.verdicts.nodes.verdict import JudgedNode
 
 _CONCLUSIONS: Mapping[NodeCondition, str] = {
-    NodeCondition.LOST: "It was not drained, and no new node has taken its place.",
+    NodeCondition.LOST: "It was not drained, and no new node is known to replace it.",
     NodeCondition.DISCONNECTED: "It has missed its heartbeats, and Nomad waits for it to return.",
     NodeCondition.DRAINED: "It was drained.",
     NodeCondition.REPLACED: "A new node has taken its place.",

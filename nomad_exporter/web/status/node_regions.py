@@ -48,12 +48,16 @@ class RegionNodes:
     known: JudgedNodes | NodesGap
 
     @property
-    def summary(self) -> str:
-        """The numbers of nodes by condition, as in ``4 ready, 1 lost, 5 replaced``, or else the gap."""
+    def numbers(self) -> list[str]:
+        """The numbers of nodes by condition, such as ``4 ready`` and ``1 lost``, or else only the gap."""
         if isinstance(self.known, NodesGap):
-            return str(self.known)
-        counts = self.known.counts
-        return ", ".join(f"{number} {condition}" for condition, number in counts.items() if number) or "none"
+            return [str(self.known)]
+        return [f"{number} {condition}" for condition, number in self.known.counts.items() if number] or ["none"]
+
+    @property
+    def has_missing(self) -> bool:
+        """Whether a node is known to be lost or disconnected."""
+        return isinstance(self.known, JudgedNodes) and _count(self.known, MISSING) > 0
 
 
 def find_region_nodes(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RegionNodes]:

@@ -43,7 +43,7 @@ FINDINGS: Mapping[Finding, FindingKind] = {
         lambda nodes: nodes.with_condition(NodeCondition.LOST),
         Tone.WARN,
         "status",
-        "The servers list these nodes as down. They were not drained, and no new node has taken their place. "
+        "The servers list these nodes as down. They were not drained, and no new nodes are known to replace them. "
         "Check each machine and its Nomad process (systemctl status nomad), or add clients.",
     ),
     Finding.DISCONNECTED: FindingKind(

@@ -82,9 +82,10 @@ class NodesOverview:
         regions = self._with_gap(NodesGap.NOT_MONITORED)
         return f"nodes{self._where(regions)} are not monitored" if regions else ""
 
-    def summary_of(self, region: RegionKey) -> str:
-        """Return the numbers of a region's nodes, or why they are not known. Empty if the region has no server."""
-        return next((entry.summary for entry in self.regions if entry.region == region), "")
+    @property
+    def by_region(self) -> Mapping[RegionKey, RegionNodes]:
+        """What is known about the nodes of each region in which a server is monitored."""
+        return {entry.region: entry for entry in self.regions}
 
     def _with_gap(self, gap: NodesGap) -> list[RegionKey]:
         return [entry.region for entry in self.regions if entry.known is gap]

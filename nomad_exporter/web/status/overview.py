@@ -122,14 +122,15 @@ class Overview:
     def headline(self) -> str:
         """The title of the page: what is known about clusters, then about nodes and agents, then about jobs.
 
-        An outage of a cluster stands alone. The headline has no reassurance unless all monitored jobs are fine.
+        An outage of a cluster stands alone. The headline does not say that a cluster works unless most of its nodes
+        and all monitored jobs are fine.
         """
         if self.has_outage:
             return self._clusters_problem
         about_jobs = self.jobs.problem or self.jobs.doubt
         if self._clusters_problem:
             clauses = [self._clusters_problem, *self._nodes_problems, about_jobs]
-        elif not about_jobs:
+        elif not about_jobs and not self.nodes.has_outage:
             clauses = [self._fleet_headline]
         elif self._machines_problem:
             clauses = [_capitalize(self._machines_problem), about_jobs]
@@ -281,7 +282,7 @@ def _cluster_rows(
     for cluster in clusters:
         silent_servers = sorted(name for name in cluster.agents if (cluster.name, name) in silent)
         strip = cluster_strip(cluster, fleet_state, now)
-        rows.append(cluster_row(cluster, strip, silent_servers, nodes.summary_of(cluster.key)))
+        rows.append(cluster_row(cluster, strip, silent_servers, nodes.by_region.get(cluster.key)))
     return tuple(sorted(rows, key=lambda row: _rank(row.tone)))
 
 

@@ -27,7 +27,7 @@ from nomad_exporter.web.status.nodes import build_nodes_overview, build_overview
 from nomad_exporter.web.status.overview import Overview, Selection, build_overview
 from nomad_exporter.web.status.plain_text import render_text
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
-from nomad_exporter.web.status.silent_clients import find_silences, node_id_of, with_remedies, without_retired
+from nomad_exporter.web.status.silent_clients import find_silences, node_id_of, with_advice, without_retired
 from nomad_exporter.web.status.times import time_text
 from nomad_exporter.web.templates import accepts_html, render_html
 
@@ -42,7 +42,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     has_all_rows = "all" in request.query_params
     evaluations = evaluate_agents(site, select_agents(site, request, now), now)
     silences = find_silences(evaluations, site.nodes(now), now)
-    evaluations = with_remedies(evaluations, silences)
+    evaluations = with_advice(evaluations, silences)
     if request.query_params.get("agent"):
         named_agents = {evaluation.snapshot.agent.key for evaluation in evaluations}
         clusters = _clusters_of(site, named_agents, now)

@@ -18,6 +18,7 @@ from nomad_exporter.web.status.nodes import NodesOverview
 from nomad_exporter.web.status.overview import Overview, Selection
 from nomad_exporter.web.status.recent_changes import ChangeRow
 from nomad_exporter.web.status.rows import AgentRow
+from nomad_exporter.web.status.silent_clients import RETIRED
 from nomad_exporter.web.status.strips import Strip
 
 MAX_WIDTH = 120
@@ -81,7 +82,7 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
         if row.advice:
             yield to_plain_text(f"  Remedy for {row.full_name}: {row.advice.remedy}")
         if row.nodes:
-            yield to_plain_text(f"  Nodes of {row.full_name}: {row.nodes}")
+            yield to_plain_text(f"  Nodes of {row.full_name}: {', '.join(row.nodes.numbers)}")
         leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
         if row.name in voters:
             # A dead server may be restarted, but it must not look like a server that the cluster can spare.
@@ -137,11 +138,13 @@ def _voters_by_cluster(overview: Overview) -> Mapping[str, Sequence[AgentRow]]:
 
 
 def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[str]:
-    """Yield the strips of the clusters, and of the agents that were not ready at some time in the last hour."""
+    """Yield the strips of the clusters, and of the agents in service that were not always ready in the last hour."""
     for cluster in overview.clusters:
         if cluster.status:
             yield _strip_line(cluster.name, cluster.status.replace("_", " "), cluster.strip)
     for group in overview.groups:
+        if group.silence in RETIRED:
+            continue
         for agent in group.rows:
             if group.state is not AgentState.READY or agent.strip.hour.has_trouble:
                 yield _strip_line(unique_name(agent.key, shared_names), group.text, agent.strip)

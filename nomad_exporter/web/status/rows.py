@@ -20,6 +20,7 @@ from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import poll_reason
 from nomad_exporter.web.status.headlines import cluster_headline
 from nomad_exporter.web.status.names import cluster_name
+from nomad_exporter.web.status.node_regions import RegionNodes
 from nomad_exporter.web.status.silent_clients import is_silent
 from nomad_exporter.web.status.strips import Strip
 from nomad_exporter.web.status.times import Moment, age_text, moment
@@ -98,8 +99,8 @@ class ClusterRow:
     """None if no server is monitored."""
     clients: ReadyCount | None
     """None if no client is monitored."""
-    nodes: str
-    """The numbers of nodes by condition, or why they are not known. Empty if no server is monitored."""
+    nodes: RegionNodes | None
+    """None if no server is monitored."""
     advice: Explanation | None
     """Why no server may be stopped, and what to do about it."""
 
@@ -115,7 +116,9 @@ class ClusterRow:
         return self.tone
 
 
-def cluster_row(cluster: ClusterState, strip: Strip, silent_servers: Sequence[str], nodes: str) -> ClusterRow:
+def cluster_row(
+    cluster: ClusterState, strip: Strip, silent_servers: Sequence[str], nodes: RegionNodes | None
+) -> ClusterRow:
     """Return the row of a cluster. ``silent_servers`` are the names of its servers that do not respond."""
     name = cluster_name(cluster.name, cluster.region)
     status = cluster.status

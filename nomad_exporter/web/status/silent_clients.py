@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
+from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -41,16 +42,27 @@ RETIRED = frozenset({Silence.REPLACED, Silence.DRAINED})
 Silences = Mapping[AgentKey, Silence]
 """The clients that do not respond, and whose nodes explain why."""
 
-_POLLING_ENDS = "The exporter stops polling a client 15 minutes after the servers list it as down."
 
-_REMEDIES: Mapping[Silence, str] = {
-    Silence.UNREACHABLE: (
-        "The servers list these clients as ready, but the exporter cannot reach their HTTP API. Do not restart them. "
-        "Check the firewall and advertise.http. If they are behind NAT, exclude them with --nomad.discover-filter. "
-        "Their nodes are monitored anyway."
+class _Advice(NamedTuple):
+    """What the page adds to the message of a verdict, and the remedy that it gives instead of the usual remedy."""
+
+    finding: str
+    remedy: str
+
+
+_RETIRED_REMEDY = (
+    "Nothing needs to be done. The exporter stops polling a client 15 minutes after the servers list it as down."
+)
+
+_ADVICE: Mapping[Silence, _Advice] = {
+    Silence.UNREACHABLE: _Advice(
+        "Its node sends heartbeats.",
+        "These clients send heartbeats to the servers, but the exporter cannot reach their HTTP API. Do not restart "
+        "them. Check the firewall and advertise.http. If they are behind NAT, exclude them with "
+        "--nomad.discover-filter. The exporter then still monitors their nodes.",
     ),
-    Silence.REPLACED: f"Nothing needs to be done, because new nodes have replaced these clients. {_POLLING_ENDS}",
-    Silence.DRAINED: f"Nothing needs to be done, because these clients were drained. {_POLLING_ENDS}",
+    Silence.REPLACED: _Advice("A new node has replaced it.", _RETIRED_REMEDY),
+    Silence.DRAINED: _Advice("Its node was drained.", _RETIRED_REMEDY),
 }
 
 
@@ -110,16 +122,19 @@ def without_retired(evaluations: Iterable[Evaluation], silences: Silences) -> li
     return [evaluation for evaluation in evaluations if silences.get(evaluation.snapshot.agent.key) not in RETIRED]
 
 
-def with_remedies(evaluations: Sequence[Evaluation], silences: Silences) -> list[Evaluation]:
-    """Return the evaluations with the remedy that fits the silence of each client. All answers and reasons stay."""
-    return [_with_remedy(evaluation, silences.get(evaluation.snapshot.agent.key)) for evaluation in evaluations]
+def with_advice(evaluations: Sequence[Evaluation], silences: Silences) -> list[Evaluation]:
+    """Return the evaluations with texts that fit the silence of each client. All answers and reasons stay."""
+    return [_with_advice(evaluation, silences.get(evaluation.snapshot.agent.key)) for evaluation in evaluations]
 
 
-def _with_remedy(evaluation: Evaluation, silence: Silence | None) -> Evaluation:
-    if silence is None or silence not in _REMEDIES:
+def _with_advice(evaluation: Evaluation, silence: Silence | None) -> Evaluation:
+    if silence is None or silence not in _ADVICE:
         return evaluation
+    advice = _ADVICE[silence]
     verdicts = dict(evaluation.verdicts)
     for question, verdict in evaluation.verdicts.items():
         if verdict.reason is VerdictReason.UNRESPONSIVE:
-            verdicts[question] = replace(verdict, own_remedy=_REMEDIES[silence])
+            verdicts[question] = replace(
+                verdict, message=f"{verdict.message} {advice.finding}", own_remedy=advice.remedy
+            )
     return evaluation._replace(verdicts=verdicts)

@@ -187,6 +187,27 @@ def test_check_says_that_a_client_is_down(watcher, capsys):
     assert "The servers list the client c1 as down" in capsys.readouterr().out
 
 
+def test_check_names_nodes_that_need_attention_after_its_lines_and_stays_ok(watcher, capsys):
+    watcher.cluster.set_eligibility("c1", eligible=False)
+    watcher.cluster.stop_docker("c2")
+    watcher.run(2)
+
+    assert main("check", *FLAGS, "--timeout=20s") == 0
+    *reports, ineligible, driver = capsys.readouterr().out.splitlines()
+    assert [line[:3] for line in reports] == ["OK "] * 5
+    assert ineligible == "  Note: ineligible nodes in default/global: c1. First look: nomad node status id-global-c1"
+    assert driver.startswith("  Note: unhealthy drivers in default/global: c2 (docker: Failed to connect")
+
+
+@pytest.mark.parametrize("arguments", [["--agent=c2"], ["--json"], ["quorum", "--agent=c1"]])
+def test_check_has_no_note_about_a_node_that_it_was_not_asked_about(watcher, capsys, arguments):
+    watcher.cluster.set_eligibility("c1", eligible=False)
+    watcher.run()
+
+    assert main("check", *FLAGS, "--timeout=20s", *arguments) == 0
+    assert "Note" not in capsys.readouterr().out
+
+
 def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, capsys, monkeypatch):
     monkeypatch.setattr("nomad_exporter.regions.nodes.source.NODES_LIMIT", 1)
     watcher.requests.clear()

@@ -1,0 +1,109 @@
+"""What the status page says about agents that do not respond, in a simulated cluster that it has discovered."""
+
+from __future__ import annotations
+
+from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
+from tests.support.clusters import pass_time
+from tests.support.discovery import Watcher
+
+WORKS = "Cluster default/global works"
+
+
+def text_of(watcher: Watcher, target: str = "/", accept: str = "*/*") -> str:
+    return str(watcher.get(target, accept=accept).body.decode())
+
+
+def status_of(watcher: Watcher, target: str = "/") -> str:
+    """Return the first line of the text, without what it says about jobs."""
+    return text_of(watcher, target).splitlines()[0].removeprefix("Status: ").removesuffix("; jobs are not monitored")
+
+
+def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.kill("c2")
+    assert status_of(watcher.run(3)) == f"warning: {WORKS}, but node c2 is lost"
+
+    pass_time(watcher.cluster, 900)
+
+    assert watcher.run(2).names == "s1 s2 s3 c1"
+    assert status_of(watcher) == f"warning: {WORKS}, but node c2 is lost"
+
+
+def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.kill("c2")
+    watcher.run(3).join("c3", "127.0.1.103")
+    page = text_of(watcher.run(2), accept="text/html")
+
+    assert status_of(watcher) == f"ok: {WORKS}"
+    assert "5 of 5 agents ready, not counting 1 replaced or drained" in page
+    assert 'data-label="Clients">2 of 2 ready' in page
+    assert status_of(watcher, "/?agent=c2") == "unknown: c2 is replaced"
+    [line] = [line for line in text_of(watcher).splitlines() if line.startswith("CRITICAL c2 ready: unresponsive: ")]
+    assert line.endswith("A new node has replaced it.")
+    assert watcher.get("/health/live?agent=c2").status_code == 503
+
+
+def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
+    watcher = Watcher()
+    watcher.cluster.block_http("c1")
+    watcher.cluster.block_http("c2")
+    page = text_of(watcher.run(3), accept="text/html")
+
+    assert status_of(watcher) == f"warning: {WORKS}, but the exporter cannot reach 2 clients"
+    assert page.count("--nomad.discover-filter") == 1
+    assert '<tbody role="rowgroup" class="bad">' not in page
+    assert status_of(watcher, "/?role=client").startswith("warning: ")
+
+
+def test_client_that_has_answered_is_unreachable_only_when_its_death_would_have_been_noticed() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.block_http("c1")
+    assert status_of(watcher.run(2)) == f"warning: {WORKS}, but 1 agent is not live"
+
+    pass_time(watcher.cluster, 360)
+
+    assert status_of(watcher.run()) == f"warning: {WORKS}, but the exporter cannot reach 1 client"
+
+
+def test_page_of_a_client_has_only_its_own_node() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.stop_docker("c1")
+    watcher.run(2)
+
+    assert status_of(watcher, "/?agent=c1") == "warning: c1 is ready; node c1 has an unhealthy driver"
+    assert status_of(watcher, "/?agent=c2") == "ok: c2 is ready"
+
+
+def test_dead_server_is_not_offered_as_safe_to_stop() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.kill("s3.global")
+    pass_time(watcher.cluster, 10)
+    watcher.poll()
+    watcher.poll()
+
+    assert watcher.get("/health/quorum?agent=s3").status_code == 200
+    assert "safe to stop, one at a time: none" in text_of(watcher)
+    assert 'data-label="Safe to stop">already not responding' in text_of(watcher, accept="text/html")
+
+
+def test_server_that_autopilot_has_removed_is_named() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.kill("s3.global")
+    watcher.run(4)
+    assert status_of(watcher) == "warning: Cluster default/global cannot lose another server: s3 does not respond"
+    assert "2 of 2 healthy, 2 needed; not a voter: s3" in text_of(watcher, accept="text/html")
+
+    watcher.cluster.kill("s2.global")
+
+    assert status_of(watcher.run(2)) == "critical: Cluster default/global has no quorum: s2, s3 do not respond"
+
+
+def test_remedy_of_a_lost_quorum_links_to_the_recovery_guide() -> None:
+    watcher = Watcher().run()
+    watcher.cluster.kill("s2.global")
+    watcher.cluster.kill("s3.global")
+    watcher.run(2)
+
+    for target in ("/", "/reasons"):
+        assert f'<a href="{OUTAGE_RECOVERY_GUIDE}">' in text_of(watcher, target, accept="text/html")
