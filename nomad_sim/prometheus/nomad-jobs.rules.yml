@@ -13,7 +13,8 @@
 #   [10m]     nomad:job_problem:info: how long a restart may take without losing the failure of a periodic job.
 #   [1d]      NomadJobsUnread: how long jobs that were monitored are missed.
 groups:
-  # The order matters: a rule reads what the rules above it have just recorded.
+  # The order matters: a rule reads what the rules above it have just recorded. On vmalert, a rule reads older records,
+  # which delays the alerts.
   - name: nomad-jobs
     interval: 15s
     rules:
@@ -35,6 +36,7 @@ groups:
 
       # One series for each of these jobs, with the labels of its meta. PromQL cannot select labels by their prefix, so this
       # rule drops the usual labels of a target instead. If your exporters differ in another label, add that label.
+      # Otherwise topk picks one of them, and on VictoriaMetrics not always the same, which interrupts the alerts.
       - record: nomad:job_labels:info
         expr: |
           topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
@@ -209,6 +211,11 @@ groups:
           severity: warning
         annotations: *unplaceable
 
+  # A group of their own, because Mimir accepts at most 20 rules in a group by default. These alerts read the records of the
+  # group above, which can be one interval old.
+  - name: nomad-jobs-deployments-and-runs
+    interval: 15s
+    rules:
       # Without read-job, the only sign of a failed deployment is allocations that run and never became healthy.
       - alert: NomadDeploymentFailed
         expr: |

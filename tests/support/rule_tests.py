@@ -12,6 +12,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import yaml
+
 from tests.support.real_tools import require_tool
 from tools.rules import RULES
 
@@ -83,8 +85,14 @@ def _run_promtool(test: Mapping[str, object], folder: Path, rules: Path) -> tupl
     """Run one test, and return whether it passed, and the output."""
     interval = test["interval"]
     file = folder / "rules_test.yml"
+    # Otherwise promtool evaluates the groups in any order, and an alert that reads another group may be a step late.
+    order = [group["name"] for group in yaml.safe_load(rules.read_text())["groups"]]
     # YAML includes JSON.
-    file.write_text(json.dumps({"rule_files": [str(rules)], "evaluation_interval": interval, "tests": [test]}))
+    file.write_text(
+        json.dumps(
+            {"rule_files": [str(rules)], "evaluation_interval": interval, "group_eval_order": order, "tests": [test]}
+        )
+    )
     # promtool computes for a minute, so GOMAXPROCS leaves the other cores to the tests beside it.
     # Do not lower its priority: on a busy machine it would then get too little CPU time to finish.
     command = [require_tool("promtool"), "test", "rules", str(file)]
