@@ -59,6 +59,11 @@ prometheusRule:
   labels: {}
   # Address of the runbooks in the links of all alerts, such as `https://wiki.example.org/nomad`; that of the rules if empty.
   runbooks: ""
+  ephemeralNodes:
+    # Names of the node pools whose machines are [expected to vanish](#spot-and-autoscaled-clients), such as `[spot]`.
+    pools: []
+    # Names of the node classes whose machines are expected to vanish.
+    classes: []
   # [Changes of alerts](#alerts) by the name of the alert.
   alerts: {}
   #  NomadVersionSkew: {enabled: false}

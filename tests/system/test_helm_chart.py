@@ -71,7 +71,7 @@ EVERYTHING: dict[str, Any] = {
     "networkPolicy": {"enabled": True},
 }
 
-SCRAPE_OF_README, ALERTS_OF_README = map(
+SCRAPE_OF_README, ALERTS_OF_README, SPOT_OF_README = map(
     yaml.safe_load,
     re.findall(r"```yaml\n((?:scrapeConfig|prometheusRule):.*?)```", (CHART / "README.md").read_text(), re.S),
 )
@@ -84,6 +84,7 @@ MATRIX: dict[str, dict[str, Any]] = {
     "other name": {**FLEET, "fullnameOverride": "monitor"},
     "telemetry of the README": {**FLEET, **SCRAPE_OF_README},
     "alerts of the README": {**FLEET, **ALERTS_OF_README},
+    "spot clients of the README": {**FLEET, **SPOT_OF_README},
 }
 
 ODD_NAMES = ("y", "on", "1e3", "a.b", "x" * 53)
@@ -289,6 +290,62 @@ def test_changed_rules_are_valid(tmp_path: Path) -> None:
     subprocess.run([require_tool("promtool"), "check", "rules", "--lint-fatal", file], check=True, capture_output=True)
 
 
+ODD_TEXTS = ("m5.large", "a|b", "c++ (spot", 'say "hi"', "back\\slash", "$1 {{ x }} 100%", "two\nlines", "größe")
+"""Names that mean something else in a regular expression, a PromQL string or a template."""
+
+NODES = (
+    ("default", ""),
+    ("spot", ""),
+    ("spot-2", ""),
+    ("default", "spot"),
+    ("default", "m5xlarge"),
+    ("default", "a"),
+    *((text, "") for text in ODD_TEXTS),
+    *(("default", text) for text in ODD_TEXTS),
+)
+"""The pool and the class of each node."""
+
+EPHEMERAL: dict[str, dict[str, list[str]]] = {
+    "none": {"pools": [], "classes": []},
+    "only a pool": {"pools": ["spot"], "classes": []},
+    "only a class": {"pools": [], "classes": ["spot"]},
+    "odd names": {"pools": [*ODD_TEXTS], "classes": [*ODD_TEXTS]},
+    "name of a placeholder": {"pools": ["EPHEMERAL_CLASSES"], "classes": ["spot"]},
+}
+
+
+def with_ephemeral(**names: Any) -> dict[str, Any]:
+    return {**FLEET, "prometheusRule": {"enabled": True, "ephemeralNodes": names}}
+
+
+def condition_of(number: int, pool: str, node_class: str) -> dict[str, str]:
+    """Return the series of a ready node, as an input of ``promtool test rules``."""
+    labels = f'agent="{number}",condition="ready",node_pool={json.dumps(pool)},node_class={json.dumps(node_class)}'
+    return {"series": f"nomad_node_condition{{{labels}}}", "values": "1 1"}
+
+
+@each_helm
+@pytest.mark.parametrize("names", EPHEMERAL.values(), ids=EPHEMERAL)
+def test_exactly_the_named_nodes_are_ephemeral(program: str, names: dict[str, list[str]], tmp_path: Path) -> None:
+    values = with_ephemeral(**names)
+    [rendered] = manifests(template(program, values, "--show-only=templates/prometheusrule.yaml").stdout)
+    expected = [
+        {"labels": f'{{agent="{number}"}}', "value": 1}
+        for number, (pool, node_class) in enumerate(NODES)
+        if pool in names["pools"] or node_class in names["classes"]
+    ]
+    query = {"expr": "group by (agent) (nomad:node_ephemeral:info)", "eval_time": "1m", "exp_samples": expected}
+    series = [condition_of(number, *node) for number, node in enumerate(NODES)]
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": [query]}
+    (tmp_path / "rules.yml").write_text(yaml.safe_dump(rendered["spec"]))
+    (tmp_path / "test.yml").write_text(yaml.safe_dump({"rule_files": ["rules.yml"], "tests": [test]}))
+
+    command = [require_tool("promtool"), "test", "rules", "test.yml"]
+    tested = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    assert tested.returncode == 0, tested.stdout + tested.stderr
+
+
 def with_alerts(**changes: Any) -> dict[str, Any]:
     return {**FLEET, "prometheusRule": {"enabled": True, "alerts": changes}}
 
@@ -314,6 +371,9 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     ),
     "unknown key of a severity": (with_alerts(NomadExporterDown={"critical": {"until": "5m"}}), r"critical.*\buntil\b"),
     "wrong duration of an alert": (with_alerts(NomadAclOff={"for": "5 minutes"}), r"NomadAclOff.for.* match"),
+    "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
+    "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
+    "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),
     "two monitors": (
         {**FLEET, "serviceMonitor": {"enabled": True}, "podMonitor": {"enabled": True}},
         r"enable serviceMonitor or podMonitor, not both",

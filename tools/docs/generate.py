@@ -10,6 +10,8 @@ import json
 import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from functools import reduce
+from operator import getitem
 from pathlib import Path
 from typing import Any
 
@@ -38,12 +40,14 @@ def chart_values() -> str:
 def documented_values() -> Iterator[tuple[str, Any, str]]:
     """Yield name, default and meaning of the values that have a comment in the chart's ``values.yaml``."""
     text = (CHART / "values.yaml").read_text()
-    defaults, section = yaml.safe_load(text), ""
+    defaults = yaml.safe_load(text)
+    path: list[str] = []
     for comment, indent, key in re.findall(r"((?:^ *# \S.*\n)*)^( *)(\w+):", text, re.MULTILINE):
-        section = section if indent else key
+        depth = len(indent) // 2
+        path = [*path[:depth], key]
         if comment:
-            name, default = (f"{section}.{key}", defaults[section][key]) if indent else (key, defaults[key])
-            yield name, default, " ".join(line.strip(" #") for line in comment.splitlines())
+            default = reduce(getitem, path, defaults)
+            yield ".".join(path), default, " ".join(line.strip(" #") for line in comment.splitlines())
 
 
 # Pages

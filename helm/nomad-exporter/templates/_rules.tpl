@@ -9,6 +9,10 @@
 {{- range $group := $rules.groups }}
   {{- $kept := list }}
   {{- range $rule := $group.rules }}
+    {{- if eq (get $rule "record") "nomad:node_ephemeral:info" }}
+      {{- include "nomad-exporter.selectNames" (list $rule "node_pool" "EPHEMERAL_POOLS" $values.ephemeralNodes.pools) }}
+      {{- include "nomad-exporter.selectNames" (list $rule "node_class" "EPHEMERAL_CLASSES" $values.ephemeralNodes.classes) }}
+    {{- end }}
     {{- $isEnabled := true }}
     {{- if $rule.alert }}
       {{- /* From the general to the special: the last change counts. */}}
@@ -40,6 +44,26 @@
   {{- $_ := set $group "rules" $kept }}
 {{- end }}
 {{- toYaml $rules }}
+{{- end }}
+
+{{/*
+Make a rule's matcher select exactly some names; call with a list of the rule, the label, its placeholder and the names.
+Without names the placeholder stays, because an empty regular expression would select every node without the label.
+*/}}
+{{- define "nomad-exporter.selectNames" -}}
+{{- $rule := index . 0 }}
+{{- $label := index . 1 }}
+{{- $placeholder := index . 2 }}
+{{- $patterns := list }}
+{{- range $name := index . 3 }}
+  {{- $patterns = append $patterns (regexQuoteMeta $name) }}
+{{- end }}
+{{- if $patterns }}
+  {{- /* PromQL's strings have the escapes of Go, which %q writes. */}}
+  {{- $old := printf "%s=~%q" $label $placeholder }}
+  {{- $new := printf "%s=~%q" $label (join "|" $patterns) }}
+  {{- $_ := set $rule "expr" (replace $old $new $rule.expr) }}
+{{- end }}
 {{- end }}
 
 {{/* Refuse changes of unknown alerts and severities; call with a list of the rules and the changes. */}}
