@@ -15,7 +15,7 @@ SCRAPE_SECONDS = 30.0
 """A usual scrape interval in production."""
 
 MAX_SECONDS = 25 * 60.0
-"""The time in production until every alert about a lasting fault fires, except those about versions and promotions."""
+"""The time in production until every alert about a lasting fault fires, except those that wait for hours."""
 
 RULE_FILES = ("nomad.rules.yml", "nomad-jobs.rules.yml", "nomad-workloads.rules.yml")
 """The rules for agents and clusters, those for the state of jobs, and those for Nomad's own telemetry."""

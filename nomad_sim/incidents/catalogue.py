@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from nomad_sim.incidents import access, clients, failures, maintenance, outages, storage, workloads
+from nomad_sim.incidents import access, clients, failures, maintenance, nodes, outages, storage, workloads
 from nomad_sim.incidents.scenario import Incident
 
 _ALL = (
@@ -15,6 +15,11 @@ _ALL = (
     maintenance.SERVER_REPLACED,
     clients.CLIENT_CUT_OFF,
     clients.CLIENT_CUT_OFF_ACL,
+    nodes.CLIENT_DISCONNECTED,
+    nodes.CLIENT_REPLACED,
+    nodes.CLIENT_INELIGIBLE,
+    nodes.CLIENT_UNREACHABLE,
+    nodes.DRIVER_UNHEALTHY,
     failures.AGENT_FROZEN,
     access.TOKEN_REVOKED,
     access.CERTIFICATE_EXPIRED,
@@ -34,6 +39,8 @@ _ALL = (
     workloads.DEPLOYMENT_FAILS,
     workloads.JOB_DOES_NOT_FIT,
     workloads.TASK_CRASHES,
+    workloads.TASK_OUT_OF_MEMORY,
+    workloads.TELEMETRY_FILTERED,
 )
 
 INCIDENTS: Mapping[str, Incident] = {incident.name: incident for incident in _ALL}

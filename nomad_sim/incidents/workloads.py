@@ -1,11 +1,11 @@
-"""Incidents with jobs, in which every agent stays healthy."""
+"""Incidents with jobs and their telemetry, in which every agent stays healthy."""
 
 from __future__ import annotations
 
-from nomad_sim.incidents.expectations import client_ready, healthy
+from nomad_sim.incidents.expectations import HEARTBEAT, client_ready, healthy
 from nomad_sim.incidents.scenario import SERVERS, Action, Incident, JobExpectation, Role, Step
 from nomad_sim.job_faults import REPAIR
-from nomad_sim.model.jobs.catalogue import API, CRASHES, PAYMENTS, TOO_BIG
+from nomad_sim.model.jobs.catalogue import API, CRASHES, LEAKS, PAYMENTS, TOO_BIG
 
 DEPLOYMENT = 15.0
 """The time until a new allocation has started and is healthy."""
@@ -84,4 +84,35 @@ TASK_CRASHES = Incident(
         _PURGE,
     ),
     alerts=("NomadTaskRestarting", "NomadAllocationsFailing"),
+)
+
+TASK_OUT_OF_MEMORY = Incident(
+    "task-out-of-memory",
+    "A task has a memory leak: it is killed and restarted once a minute, and its job counts as running.",
+    (
+        Step(
+            "A job with a memory leak is submitted. Only Nomad's own telemetry counts the kills (--prometheus).",
+            (Action("run-leaking-job", (Role.LEADER,)),),
+            _HEALTHY,
+            (JobExpectation(LEAKS.key, "running", DEPLOYMENT),),
+        ),
+        _PURGE,
+    ),
+    alerts=("NomadTaskOutOfMemory",),
+)
+
+_RESTARTED = (healthy(SERVERS), client_ready(Role.CLIENT, after=HEARTBEAT))
+
+TELEMETRY_FILTERED = Incident(
+    "telemetry-filtered",
+    "A filter removes series from the telemetry of a client, so that alerts about its machine cannot fire.",
+    (
+        Step(
+            "The client is restarted with a filter. Its telemetry is still scraped without an error (--prometheus).",
+            (Action("filter-telemetry", (Role.CLIENT,)),),
+            _RESTARTED,
+        ),
+        Step("The client is restarted without the filter.", (Action("restart", (Role.CLIENT,)),), _RESTARTED),
+    ),
+    alerts=("NomadTelemetryIncomplete",),
 )

@@ -56,17 +56,21 @@ GROUPS: Mapping[str, Group] = {
             "second-cluster",
         ),
     ),
+    "clients": ((), ("client-unreachable", "driver-unhealthy", "telemetry-filtered", "client-disconnected")),
     "regions": (("--regions", "2"), ("job-does-not-fit", "task-crashes", "region-lost")),
 }
 """Flags of a demo, and the incidents that it plays one after the other."""
 
 SELECTED = share(GROUPS)
 
-VERSION_SKEW = INCIDENTS["version-skew"]
-"""An incident whose alert fires only after four hours.
+SLOW_TO_FIRE = ("client-ineligible", "version-skew")
+"""Incidents whose alerts fire only after hours.
 
-The demo plays the incident only until the alert is pending. tests/contract/test_rules.py tests when the alert fires.
+The demo plays each only until its alert is pending. tests/contract/test_rules.py tests when the alerts fire.
 """
+
+SLOW_TO_END = "task-out-of-memory"
+"""An incident whose alert ends only after an hour. tests/contract/test_workload_rules.py tests when it ends."""
 
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
@@ -74,6 +78,7 @@ UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 NOT_SIMULATED = {
     "NomadAllocationsPending",
     "NomadAllocationsLost",
+    "NomadAllocationsUnknown",
     "NomadEvaluationsWaiting",
     "NomadNodeMemoryLow",
     "NomadNodeDiskLow",
@@ -150,7 +155,7 @@ def groups() -> Iterator[Groups]:
 
 
 def test_every_alert_has_an_incident() -> None:
-    played = {name for _, incidents in GROUPS.values() for name in incidents} | {VERSION_SKEW.name}
+    played = {name for _, incidents in GROUPS.values() for name in incidents} | {*SLOW_TO_FIRE, SLOW_TO_END}
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
@@ -192,21 +197,51 @@ def test_broken_job_is_one_notification(
         eventually(lambda: sent() == [expected])
 
 
+MISLEADING = (
+    ("clients", "client-unreachable", "NomadAgentNotLive"),
+    ("clients", "client-disconnected", "NomadNodeDown"),
+)
+"""A group, one of its incidents, and an alert that would fire by then, but name a wrong cause."""
+
+
+@pytest.mark.parametrize(("group", "incident", "alert"), [row for row in MISLEADING if row[0] in SELECTED])
+def test_living_client_is_not_called_dead(groups: Groups, group: str, incident: str, alert: str) -> None:
+    assert alert not in names(groups[group].result()[incident])
+
+
 @pytest.mark.parametrize("group", SELECTED)
 def test_alerts_fire_and_end(groups: Groups, group: str) -> None:
     assert groups[group].result().keys() == set(GROUPS[group][1])
 
 
-def test_alert_about_versions_is_pending_until_the_upgrade_is_complete() -> None:
+@pytest.fixture(scope="module")
+def watched_demo() -> Iterator[tuple[Demo, Prometheus]]:
     require_tool("prometheus")
-    [alert] = VERSION_SKEW.alerts
     with running_demo("--prometheus", "--pace", PACE) as demo:
         prometheus = Prometheus(demo.prometheus, Path(), 1)
         eventually(lambda: prometheus.query(HEALTHY), LONGEST, LONG_INTERVAL)
-        assert alert not in names(prometheus.active())
+        yield demo, prometheus
 
-        eventually(lambda: demo.run_incident(f"{VERSION_SKEW.name}/1").ok)  # Refused until the cluster is healthy.
-        eventually(lambda: alert in names(prometheus.active()), LONGEST, LONG_INTERVAL)
 
-        assert demo.run_incident(f"{VERSION_SKEW.name}/2").ok
-        eventually(lambda: alert not in names(prometheus.active()), LONGEST, LONG_INTERVAL)
+@pytest.mark.parametrize("name", SLOW_TO_FIRE)
+def test_slow_alert_is_pending_until_the_repair(watched_demo: tuple[Demo, Prometheus], name: str) -> None:
+    demo, prometheus = watched_demo
+    [alert] = INCIDENTS[name].alerts
+    assert alert not in names(prometheus.active())
+
+    eventually(lambda: demo.run_incident(f"{name}/1").ok)  # Refused until the cluster is healthy.
+    eventually(lambda: alert in names(prometheus.active()), LONGEST, LONG_INTERVAL)
+
+    assert demo.run_incident(f"{name}/2").ok
+    eventually(lambda: alert not in names(prometheus.active()), LONGEST, LONG_INTERVAL)
+
+
+def test_first_kill_for_lack_of_memory_names_the_job(watched_demo: tuple[Demo, Prometheus]) -> None:
+    demo, prometheus = watched_demo
+    incident = INCIDENTS[SLOW_TO_END]
+
+    eventually(lambda: demo.run_incident(f"{incident.name}/1").ok)  # Refused until the cluster is healthy.
+    firing = wait_for_alerts(prometheus, incident)
+
+    assert [alert["nomad_job"] for alert in firing if alert["alertname"] in incident.alerts] == ["leaks"]
+    assert demo.run_incident(f"{incident.name}/2").ok

@@ -60,11 +60,11 @@ class Safety:
             assert value == float(verdict.is_yes), f"{question} of {name} is {verdict}, but its metric is {value}"
 
     def _check_liveness(self, seen: Observation) -> None:
-        """Check that an agent that was called live stays live for as long as its process runs."""
+        """Check that an agent that was called live stays live for as long as it runs and can be reached."""
         for name, agent in self._demo.agents.items():
             process = process_of(agent)
             verdict = seen.verdicts[name, "live"]
-            if not agent.is_running:
+            if not (agent.is_running and agent.accepts_connections):
                 self._live.discard(process)
             elif verdict.is_yes:
                 self._live.add(process)

@@ -27,6 +27,11 @@ EXPECTED_NAMES = [
     "server-replaced",
     "client-cut-off",
     "client-cut-off-acl",
+    "client-disconnected",
+    "client-replaced",
+    "client-ineligible",
+    "client-unreachable",
+    "driver-unhealthy",
     "agent-frozen",
     "token-revoked",
     "certificate-expired",
@@ -46,6 +51,8 @@ EXPECTED_NAMES = [
     "deployment-fails",
     "job-does-not-fit",
     "task-crashes",
+    "task-out-of-memory",
+    "telemetry-filtered",
 ]
 
 UNPREDICTABLE = {"nomad_agent_leader_losses_total", "nomad_agent_last_change_timestamp_seconds"}
@@ -144,6 +151,11 @@ def test_incident_ends_with_a_healthy_cluster(incident: Incident) -> None:
         "leave": "start",
         "partition": "heal",
         "destabilize": "heal",
+        "disconnect": "heal",
+        "block-http": "unblock-http",
+        "stop-docker": "start-docker",
+        "make-ineligible": "make-eligible",
+        "filter-telemetry": "restart",
         "overload": "restart",
         "fill-disk": "free-disk",
         "hang-state-machine": "start",
