@@ -110,6 +110,11 @@ Samples = Mapping[str, float | None]
 """The value of each series at one time; None if it is absent."""
 
 
+def scrape(layout: str, machines: Fleet) -> Samples:
+    """Return what one scrape of all exporters says about the machines."""
+    return {key: value for exporter in LAYOUTS[layout](machines) for key, value in _samples(exporter, machines, "prod")}
+
+
 def watch(layout: str, before: Fleet, later: Fleet, minutes: float, cluster: str = "prod") -> Series:
     """Return the series of all exporters; the machines are as in ``later`` from the minute ``START`` on."""
     series: dict[str, Sequence[Segment]] = {}

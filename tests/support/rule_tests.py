@@ -47,6 +47,8 @@ class RuleTest:
     """The same for all tests of a run."""
     step: float = STEP
     """Minutes between scrapes, and between evaluations. The same for all tests of a run."""
+    evaluation_seconds: int | None = None
+    """The time between evaluations, if it is not ``step``. The same for all tests of a run."""
 
 
 def run_rule_tests(tests: Iterable[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]:
@@ -73,7 +75,7 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
             for minute, firing in test.firing.items()
         ],
     }
-    is_ok, output = _run_promtool(content, folder, tests[0].rules)
+    is_ok, output = _run_promtool(content, folder, tests[0].rules, tests[0].evaluation_seconds)
     complaints = defaultdict(list)
     for world, complaint in re.findall(r'job=~\\"(t\d+) .*?(time:.*?)(?=\n +expr:|\Z)', output, re.DOTALL):
         complaints[numbered[world].name].append(complaint)
@@ -81,9 +83,11 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
     return complaints
 
 
-def _run_promtool(test: Mapping[str, object], folder: Path, rules: Path) -> tuple[bool, str]:
+def _run_promtool(
+    test: Mapping[str, object], folder: Path, rules: Path, evaluation_seconds: int | None = None
+) -> tuple[bool, str]:
     """Run one test, and return whether it passed, and the output."""
-    interval = test["interval"]
+    interval = f"{evaluation_seconds}s" if evaluation_seconds else test["interval"]
     file = folder / "rules_test.yml"
     # Otherwise promtool evaluates the groups in any order, and an alert that reads another group may be a step late.
     order = [group["name"] for group in yaml.safe_load(rules.read_text())["groups"]]
