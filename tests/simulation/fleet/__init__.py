@@ -1,0 +1,1 @@
+"""A fleet of spot machines in simulated time, with the real exporter and the shipped rules."""

@@ -1,0 +1,97 @@
+"""What Prometheus stores of its scrapes, and the alerts that promtool finds in that."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.support.real_tools import require_tool
+
+_RESULT = re.compile(r"time: (\w+),\s+exp: nil\s+got: (.*)")
+_ALERT = re.compile(r'\{alertname="(\w+)", severity="(\w+)"\} (\S+?)(?:,|$)')
+_FIRING = 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+_MINUTES = {"d": 1440, "h": 60, "m": 1, "s": 0}
+
+
+class Alert(NamedTuple):
+    """The alerts with one name and one severity."""
+
+    name: str
+    severity: str
+
+
+Firing = Mapping[Alert, Mapping[int, int]]
+"""How many alerts are firing in each minute in which any is."""
+
+
+class Scrapes:
+    """The samples of all targets, by series and by minute. Only metrics that occur in the ``rules`` are kept."""
+
+    def __init__(self, rules: Sequence[str]) -> None:
+        self.series: defaultdict[str, dict[int, str]] = defaultdict(dict)
+        self._rules = rules
+        self._names = frozenset(re.findall(r"nomad_\w+", "\n".join(rules)))
+        # A regular expression such as nomad_client_host_disk_(used|inodes)_percent selects several names.
+        self._prefixes = tuple(re.findall(r'__name__=~"(\w+)', "\n".join(rules)))
+
+    def add(self, minute: int, target: Mapping[str, str], body: str | None) -> None:
+        """Store one scrape of the target with these labels. ``body`` is None if the scrape has failed."""
+        labels = ",".join(f'{name}="{value}"' for name, value in target.items())
+        self.series[f"up{{{labels}}}"][minute] = "0" if body is None else "1"
+        for line in (body or "").splitlines():
+            series, _, value = line.rpartition(" ")
+            name, _, own_labels = series.removesuffix("}").partition("{")
+            if name in self._names or name.startswith(self._prefixes):
+                exported = re.sub(r'\bjob="', 'exported_job="', own_labels)
+                self.series[f"{name}{{{labels},{exported}}}"][minute] = value
+
+    def firing_alerts(self, folder: Path) -> Firing:
+        """Evaluate the rules in every minute, with files in ``folder``, and return the alerts that fire."""
+        minutes = range(1 + max(max(samples) for samples in self.series.values()))
+        test = {
+            "interval": "1m",
+            "input_series": [{"series": key, "values": _values(samples)} for key, samples in self.series.items()],
+            # promtool prints the result of a query only if it expects another one.
+            "promql_expr_test": [{"expr": _FIRING, "eval_time": f"{minute}m"} for minute in minutes],
+        }
+        firing: defaultdict[Alert, dict[int, int]] = defaultdict(dict)
+        for time, alerts in _RESULT.findall(self._run_promtool(test, folder)):
+            minute = sum(int(number) * _MINUTES[unit] for number, unit in re.findall(r"(\d+)(\w)", time))
+            for name, severity, count in _ALERT.findall(alerts):
+                firing[Alert(name, severity)][minute] = round(float(count))
+        return dict(firing)
+
+    def _run_promtool(self, test: Mapping[str, object], folder: Path) -> str:
+        """Return the output of promtool. Raise AssertionError if it has failed for another reason than an alert."""
+        rule_files = [folder / f"{number}.rules.yml" for number in range(len(self._rules))]
+        for file, rules in zip(rule_files, self._rules, strict=True):
+            file.write_text(rules)
+        file = folder / "test.yml"
+        content = {"rule_files": [str(each) for each in rule_files], "evaluation_interval": "1m", "tests": [test]}
+        file.write_text(json.dumps(content))
+        command = [require_tool("promtool"), "test", "rules", str(file)]
+        done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GOMAXPROCS": "1"})
+        output = done.stdout + done.stderr
+        assert done.returncode == 0 or (_RESULT.search(output) and " err: " not in output), output
+        return output
+
+
+def _values(samples: Mapping[int, str]) -> str:
+    """Return a series in the notation of promtool. It is stale from the first scrape that lacks it."""
+    return " ".join(_runs([samples.get(minute) for minute in range(max(samples) + 2)]))
+
+
+def _runs(values: Sequence[str | None]) -> Iterator[str]:
+    for value, run in groupby(values):
+        repetitions = len(list(run)) - 1
+        if value is None:
+            yield f"stale _x{repetitions}" if repetitions else "stale"
+        else:
+            yield f"{value}+0x{repetitions}" if repetitions else value

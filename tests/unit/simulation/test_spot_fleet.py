@@ -1,0 +1,81 @@
+"""The alerts of a fleet of spot machines. ``python -m tools.spot_day`` plays a whole day of a larger fleet."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from tests.simulation.fleet.plan import HOUR, MINUTE, Action, Event, Plan, spot_day
+from tests.simulation.fleet.play import POOL, Outcome, play
+from tests.simulation.fleet.scrapes import Alert
+from tools.rules import FILES
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.timeout(600),
+    pytest.mark.no_cover,  # Coverage does not follow greenlets.
+]
+
+SIZE = 12
+
+ALLOCATIONS_LOST = Alert("NomadAllocationsLost", "info")
+"""A note that notifies nobody. It is true whenever a client with allocations is gone without a drain."""
+
+NODE_DOWN = Alert("NomadNodeDown", "warning")
+MOST_CLIENTS_LOST = Alert("NomadClientsNotReady", "critical")
+SOME_CLIENTS_LOST = Alert("NomadClientsNotReady", "warning")
+
+
+def shipped_rules() -> Sequence[str]:
+    return [file.read_text() for file in FILES]
+
+
+def notifying(outcome: Outcome) -> set[Alert]:
+    return outcome.firing.keys() - {ALLOCATIONS_LOST}
+
+
+def test_plan_replaces_every_machine_and_depends_only_on_the_seed() -> None:
+    plan = spot_day(1)
+
+    assert plan == spot_day(1) != spot_day(2)
+    assert plan.count(Action.LAUNCH) == plan.count(Action.TERMINATE) > plan.count(Action.DRAIN) > plan.size // 6
+
+
+def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> None:
+    plan = spot_day(3, size=SIZE, seconds=2 * HOUR, is_late_before_restart=True)
+    outcome = play(plan, shipped_rules(), tmp_path)
+
+    assert notifying(outcome) == set()
+    assert ALLOCATIONS_LOST in outcome.firing
+    assert outcome.collected_nodes > 0
+
+
+def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: Path) -> None:
+    loss, half_refill, refill = 5, 18, 32
+    events = (
+        *(Event(loss * MINUTE, Action.TERMINATE, client) for client in range(9)),
+        *(Event(half_refill * MINUTE, Action.LAUNCH, SIZE + number) for number in range(5)),
+        *(Event(refill * MINUTE, Action.LAUNCH, SIZE + number) for number in range(5, 9)),
+    )
+    outcome = play(Plan(SIZE, 42 * MINUTE, events), shipped_rules(), tmp_path)
+    critical = outcome.firing[MOST_CLIENTS_LOST].keys()
+
+    assert notifying(outcome) == {MOST_CLIENTS_LOST, SOME_CLIENTS_LOST, NODE_DOWN}
+    assert set(range(loss + 8, half_refill + 1)) <= critical <= set(range(loss + 5, half_refill + 6))
+    assert (outcome.firing[NODE_DOWN][half_refill], outcome.firing[NODE_DOWN][refill]) == (9, 4)
+    assert max(max(outcome.firing[alert]) for alert in notifying(outcome)) <= refill + 6
+    assert outcome.collected_nodes == 0
+
+
+def test_ephemeral_pool_may_refill_slowly_and_shrink_without_a_drain(tmp_path: Path) -> None:
+    events = (
+        *(Event(5 * MINUTE, Action.TERMINATE, client) for client in range(9)),
+        *(Event(25 * MINUTE, Action.LAUNCH, SIZE + number) for number in range(5)),
+    )
+    rules = [text.replace("EPHEMERAL_POOLS", POOL) for text in shipped_rules()]
+    outcome = play(Plan(SIZE, 40 * MINUTE, events), rules, tmp_path)
+
+    assert notifying(outcome) == set()
+    assert ALLOCATIONS_LOST in outcome.firing
