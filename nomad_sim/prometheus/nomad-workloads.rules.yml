@@ -407,7 +407,7 @@ groups:
             nomad:telemetry_scraped_leader:info
               unless on (nomad_cluster, nomad_region, agent)
                 (last_over_time(nomad_nomad_heartbeat_active[3m]) and last_over_time(nomad_nomad_job_status_running[3m]))
-            or last_over_time(nomad_nomad_job_status_running{agent!=""}[3m]) > 0
+            or last_over_time({__name__=~"nomad_nomad_job_status_(running|pending)",agent!=""}[3m]) > 0
               unless on (nomad_cluster, nomad_region, agent) count by (nomad_cluster, nomad_region, agent) (
                 group by (nomad_cluster, nomad_region, agent, __name__) (
                   last_over_time({__name__=~"nomad_nomad_job_summary_(queued|starting|running|complete|failed|lost)"}[3m])
@@ -476,6 +476,7 @@ groups:
 
       # Series without the labels name no region, so this fires for each region whose servers or clients are no targets with
       # the labels. Nomad's own label `host` tells whether a second scrape job only duplicates agents that have the labels.
+      # With `disable_hostname`, there is no such label, and its absence on both sides must not pass for the same host.
       - alert: NomadTelemetryIncomplete
         expr: |
           group by (nomad_cluster, nomad_region) (
@@ -484,13 +485,13 @@ groups:
               unless on (nomad_cluster, nomad_region)
                 (up{agent!=""} and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~"server.*"}[3m]))
               and on ()
-                (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!=""})
+                (last_over_time(nomad_nomad_heartbeat_active{agent=""}[3m]) unless on (host) nomad_nomad_heartbeat_active{agent!="",host!=""})
             # The clients.
             or last_over_time(nomad_cluster_clients{state="ready"}[3m]) > 0
               unless on (nomad_cluster, nomad_region)
                 (up{agent!=""} unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role="server"}[3m]))
               and on ()
-                (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!=""})
+                (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!="",host!=""})
           )
         for: 15m
         labels:

@@ -383,6 +383,11 @@ def unlabelled(series):
     return {re.sub(r',(agent|nomad_cluster|nomad_region)="\w+"', "", key): each for key, each in telemetry.items()}
 
 
+def without_host(series):
+    """Return the series as agents with ``disable_hostname`` publish them."""
+    return {re.sub(r',host="[^"]*"', "", key): each for key, each in series.items()}
+
+
 CLIENT = '"c1:4646"'
 ALL_SERIES = ["no_broker_series", "no_host_series", "no_job_summary"]
 NAMED_GAUGES = renamed(renamed(CALM, "nomad_nomad_", "nomad_vm_nomad_"), "nomad_client_", "nomad_vm_client_")
@@ -390,6 +395,10 @@ COMBINED = renamed(without(CALM, 'instance="e1".*"c1"'), '"c1', '"s1') | polled(
 
 CAUSES = {
     "summary is filtered": (without(CALM, "job_summary"), ["no_job_summary"]),
+    "summary is filtered while all jobs wait": (
+        changed(without(CALM, "job_summary"), ("status_running", steps(0)), ("status_pending", steps(1)), start=0),
+        ["no_job_summary"],
+    ),
     "one status is filtered": (without(CALM, "summary_failed"), ["no_job_summary"]),
     "job status is filtered": (without(CALM, "job_status"), ["no_job_summary"]),
     "heartbeats are filtered": (without(CALM, "heartbeat"), ["no_job_summary"]),
@@ -406,6 +415,10 @@ CAUSES = {
     "servers lack the labels": (EXPORTER | only(CALM, CLIENT) | unlabelled(without(CALM, CLIENT)), ["no_labels"]),
     "clients lack the labels": (without(CALM, CLIENT) | unlabelled(only(CALM, CLIENT)), ["no_labels"]),
     "only another region has the labels": (EXPORTER | unlabelled(CALM) | in_west(CALM), ["no_labels"]),
+    "only another region has the labels, and hostnames are disabled": (
+        without_host(EXPORTER | unlabelled(CALM) | in_west(CALM)),
+        ["no_labels"],
+    ),
     "filter beside a cluster that is not monitored": (
         without(CALM, "^nomad_(nomad|client)") | in_west(unlabelled(CALM)),
         ALL_SERIES,
@@ -415,6 +428,7 @@ CAUSES = {
         [],
     ),
     "second scrape job": (CALM | unlabelled(CALM), []),
+    "second scrape job, and hostnames are disabled": (without_host(CALM | unlabelled(CALM)), []),
     "second scrape job of another region": (EXPORTER | in_west(CALM | unlabelled(CALM)), []),
     "scrape job of a cluster that is not monitored": (CALM | in_west(unlabelled(CALM)), []),
 }
