@@ -7,8 +7,10 @@ many as it lacks. A drained node takes a successor, too, so that a planned excha
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
 
 from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.regions.nodes.succession import pair_with_later_nodes
@@ -18,11 +20,13 @@ from nomad_exporter.verdicts.nodes.verdict import JudgedNode
 EXCHANGE_SECONDS = 600.0
 """How far apart a loss and a registration may be, in either order, to count as the exchange of one machine."""
 
-ESTABLISHED_SECONDS = 2 * EXCHANGE_SECONDS
-"""How long a node must have been seen, so that a node that registered before its loss can replace it.
+LAUNCH_SECONDS = 180.0
+"""How much younger than a dead node its replacement must be, if the replacement registered before the loss.
 
 Without this limit, machines that were started together would pass for each other's replacements.
 """
+
+_FIRST_SEEN = attrgetter("first_seen")
 
 
 def find_successors(
@@ -42,7 +46,7 @@ def find_successors(
 
     used = set(successors.values())
     for group in _groups(nodes):
-        for pair_up in (_pair_prompt_replacements, _pair_early_replacements, _pair_late_replacements):
+        for pair_up in (_pair_exchanges, _pair_late_replacements):
             gone = [judged for judged in group if judged.condition in GONE and judged.node.id not in successors]
             if not gone:
                 break
@@ -72,13 +76,14 @@ def _lasting_pairs(previous: Mapping[str, str], by_id: Mapping[str, JudgedNode],
 
 
 def _is_provisional(old: JudgedNode, new: JudgedNode, now: float) -> bool:
-    """Return whether a new node fills an old gap, but may still turn out to replace a node that is about to go.
+    """Return whether a new node fills a gap, but may still turn out to replace a node that is about to go.
 
     If such a pair were final, a fleet that starts its replacements early would pass the gap from node to node for ever.
+    And a drained node may be part of a scale-in, which must not take the replacement of a loss.
     """
     has_just_joined = new.is_first_seen_exact and now - new.first_seen <= EXCHANGE_SECONDS
     is_exchange = old.is_since_exact and new.first_seen - old.since <= EXCHANGE_SECONDS
-    return has_just_joined and not is_exchange
+    return has_just_joined and (old.condition is NodeCondition.DRAINED or not is_exchange)
 
 
 def _groups(nodes: Iterable[JudgedNode]) -> Iterable[list[JudgedNode]]:
@@ -97,32 +102,28 @@ def _can_replace(judged: JudgedNode) -> bool:
     return judged.condition not in (NodeCondition.INITIALIZING, NodeCondition.UNKNOWN)
 
 
-def _pair_prompt_replacements(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
-    """Pair nodes with candidates that registered soon after their loss.
+def _pair_exchanges(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
+    """Pair nodes with candidates that registered shortly before or after their loss.
 
-    The oldest loss comes first, so that no node waits for long in a large fleet that is always replacing some.
+    The oldest loss takes the oldest arrival, so that the newer arrivals are left for the losses that follow.
     """
-    losses = _seen_losses(gone)
-    successors = {}
-    for arrival in _seen_arrivals(candidates):
-        while losses and arrival.first_seen - losses[0].since > EXCHANGE_SECONDS:
-            losses.popleft()
-        if losses and losses[0].loss_index < arrival.node.create_index:
-            successors[losses.popleft().node.id] = arrival.node.id
-    return successors
-
-
-def _pair_early_replacements(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
-    """Pair established nodes with candidates that registered shortly before their loss, and are ready."""
-    arrivals = _seen_arrivals(judged for judged in candidates if judged.condition is NodeCondition.READY)
+    arrivals = _seen_arrivals(candidates)
     successors = {}
     for loss in _seen_losses(gone):
-        while arrivals and loss.since - arrivals[0].first_seen > EXCHANGE_SECONDS:
-            arrivals.popleft()
-        is_established = loss.since - loss.first_seen >= ESTABLISHED_SECONDS
-        if is_established and arrivals and arrivals[0].first_seen <= loss.since:
-            successors[loss.node.id] = arrivals.popleft().node.id
+        earliest = max(loss.since - EXCHANGE_SECONDS, min(loss.since, loss.first_seen + LAUNCH_SECONDS))
+        begin = bisect_left(arrivals, earliest, key=_FIRST_SEEN)
+        end = bisect_right(arrivals, loss.since + EXCHANGE_SECONDS, key=_FIRST_SEEN)
+        position = next((each for each in range(begin, end) if _is_exchange(loss, arrivals[each])), None)
+        if position is not None:
+            successors[loss.node.id] = arrivals.pop(position).node.id
     return successors
+
+
+def _is_exchange(loss: JudgedNode, arrival: JudgedNode) -> bool:
+    """Return whether a node that registered at about the time of a loss can be its replacement."""
+    if arrival.node.create_index > loss.loss_index:
+        return True
+    return arrival.condition is NodeCondition.READY and arrival.first_seen - loss.first_seen >= LAUNCH_SECONDS
 
 
 def _pair_late_replacements(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
@@ -131,13 +132,13 @@ def _pair_late_replacements(gone: Sequence[JudgedNode], candidates: Sequence[Jud
     return pair_with_later_nodes(loss_indexes, (judged.node for judged in candidates))
 
 
-def _seen_losses(gone: Iterable[JudgedNode]) -> deque[JudgedNode]:
-    """Return the nodes that the exporter has seen go, the first loss first."""
+def _seen_losses(gone: Iterable[JudgedNode]) -> list[JudgedNode]:
+    """Return the nodes that the exporter has seen go: the undrained ones first, and then the oldest loss first."""
     seen = [judged for judged in gone if judged.is_since_exact]
-    return deque(sorted(seen, key=lambda judged: (judged.since, judged.loss_index)))
+    return sorted(seen, key=lambda judged: (judged.condition is NodeCondition.DRAINED, judged.since, judged.loss_index))
 
 
-def _seen_arrivals(candidates: Iterable[JudgedNode]) -> deque[JudgedNode]:
+def _seen_arrivals(candidates: Iterable[JudgedNode]) -> list[JudgedNode]:
     """Return the nodes that the exporter has seen register, the first arrival first."""
     seen = [judged for judged in candidates if judged.is_first_seen_exact]
-    return deque(sorted(seen, key=lambda judged: judged.node.create_index))
+    return sorted(seen, key=lambda judged: (judged.first_seen, judged.node.create_index))

@@ -164,10 +164,11 @@ def test_in_a_fleet_that_always_replaces_some_nodes_the_oldest_loss_is_replaced_
     [
         pytest.param(HOUR, 10 * MINUTE, "replaced", id="shortly before"),
         pytest.param(HOUR, 11 * MINUTE, "lost", id="long before"),
+        pytest.param(5 * MINUTE, MINUTE, "replaced", id="young machine"),
         pytest.param(MINUTE, MINUTE, "lost", id="started together"),
     ],
 )
-def test_node_that_registered_before_the_loss_replaces_only_an_established_node(age, lead, expected):
+def test_node_that_registered_before_the_loss_replaces_only_an_older_node(age, lead, expected):
     fleet = Fleet("a")
     fleet.wait(age)
     fleet.join("b")
@@ -175,6 +176,19 @@ def test_node_that_registered_before_the_loss_replaces_only_an_established_node(
     fleet.kill("a")
 
     assert fleet["a"].condition == expected
+
+
+def test_scale_in_does_not_take_the_replacement_of_a_loss():
+    fleet = Fleet("surplus", "a")
+    fleet.wait(HOUR)
+    fleet.drain("surplus")
+    fleet.kill("surplus")
+    fleet.wait(MINUTE)
+    fleet.join("b")
+    fleet.wait(MINUTE)
+    fleet.kill("a")
+
+    assert fleet.missing == set()
 
 
 def test_early_replacements_do_not_pass_an_old_gap_from_node_to_node():
