@@ -10,7 +10,6 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from operator import attrgetter
 
 from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.regions.nodes.succession import pair_with_later_nodes
@@ -25,8 +24,6 @@ LAUNCH_SECONDS = 180.0
 
 Without this limit, machines that were started together would pass for each other's replacements.
 """
-
-_FIRST_SEEN = attrgetter("first_seen")
 
 
 def find_successors(
@@ -110,20 +107,18 @@ def _pair_exchanges(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]
     arrivals = _seen_arrivals(candidates)
     successors = {}
     for loss in _seen_losses(gone):
-        earliest = max(loss.since - EXCHANGE_SECONDS, min(loss.since, loss.first_seen + LAUNCH_SECONDS))
-        begin = bisect_left(arrivals, earliest, key=_FIRST_SEEN)
-        end = bisect_right(arrivals, loss.since + EXCHANGE_SECONDS, key=_FIRST_SEEN)
-        position = next((each for each in range(begin, end) if _is_exchange(loss, arrivals[each])), None)
-        if position is not None:
+        position = _first_possible_successor(loss, arrivals)
+        if position < len(arrivals) and arrivals[position].first_seen - loss.since <= EXCHANGE_SECONDS:
             successors[loss.node.id] = arrivals.pop(position).node.id
     return successors
 
 
-def _is_exchange(loss: JudgedNode, arrival: JudgedNode) -> bool:
-    """Return whether a node that registered at about the time of a loss can be its replacement."""
-    if arrival.node.create_index > loss.loss_index:
-        return True
-    return arrival.condition is NodeCondition.READY and arrival.first_seen - loss.first_seen >= LAUNCH_SECONDS
+def _first_possible_successor(loss: JudgedNode, arrivals: Sequence[JudgedNode]) -> int:
+    """Return the position of the first of the ``arrivals`` that is new enough to replace a node."""
+    earliest = max(loss.since - EXCHANGE_SECONDS, loss.first_seen + LAUNCH_SECONDS)
+    first_before_loss = bisect_left(arrivals, earliest, key=lambda judged: judged.first_seen)
+    first_after_loss = bisect_right(arrivals, loss.loss_index, key=lambda judged: judged.node.create_index)
+    return min(first_before_loss, first_after_loss)
 
 
 def _pair_late_replacements(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
@@ -139,6 +134,6 @@ def _seen_losses(gone: Iterable[JudgedNode]) -> list[JudgedNode]:
 
 
 def _seen_arrivals(candidates: Iterable[JudgedNode]) -> list[JudgedNode]:
-    """Return the nodes that the exporter has seen register, the first arrival first."""
-    seen = [judged for judged in candidates if judged.is_first_seen_exact]
+    """Return the ready nodes that the exporter has seen register, the first arrival first."""
+    seen = [judged for judged in candidates if judged.is_first_seen_exact and judged.condition is NodeCondition.READY]
     return sorted(seen, key=lambda judged: (judged.first_seen, judged.node.create_index))
