@@ -82,6 +82,7 @@ async def _add_client(server: ClusterServer, name: str, **changes: Any) -> None:
 
 async def _replace_client(server: ClusterServer, name: str) -> None:
     await _add_client(server, name)
+    server.cluster.delay_registration(server.setups[-1].full_name)
     await server.remove(name)
 
 
@@ -185,7 +186,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "replace": Fault(
         _replace_client,
-        "remove a client without a drain and add another one, as when a spot machine is reclaimed",
+        "remove a client without a drain, as when a spot machine is reclaimed; a new one registers a minute later",
         client_only=True,
     ),
     "collect-nodes": Fault(

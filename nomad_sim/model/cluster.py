@@ -116,6 +116,11 @@ class Cluster:
         operations.allow_disconnect(self.world, self.world.agents[name])
         self.partition(name, self.world.agents)
 
+    def delay_registration(self, name: str) -> None:
+        """Let a client that was just added register only when its machine has booted."""
+        self._update_client(name, next_heartbeat=self.world.now + self.world.timing.boot_time)
+        self._schedule(self.world.agents[name])
+
     def collect_nodes(self, name: str) -> None:
         """Remove the nodes that are down in the region of an agent. Raises LookupError without a leader."""
         operations.collect_nodes(self.world, self.world.agents[name].setup.region)

@@ -45,6 +45,8 @@ class Timing:
     """Time after the TTL until the leader marks a node as down."""
     failover_heartbeat_ttl: float = 300.0
     """TTL that a new leader assumes for a node that has not sent it a heartbeat yet."""
+    boot_time: float = 60.0
+    """Time until the client on a machine that replaces another one registers."""
     lost_after: float = 3600.0
     """Time that the allocations on a disconnected client may outlast its heartbeats, as their job sets it."""
     retry_join_interval: float = 30.0

@@ -44,7 +44,7 @@ def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and ``for``."""
     slower = {name for (name, _), minutes in HOLDS.items() if 60 * (minutes + 5) > MAX_SECONDS}
 
-    assert slower == {"NomadVersionSkew", "NomadDeploymentAwaitsPromotion"}
+    assert slower == {"NomadVersionSkew", "NomadClientsIneligible", "NomadDeploymentAwaitsPromotion"}
 
 
 def test_incidents_raise_existing_alerts() -> None:

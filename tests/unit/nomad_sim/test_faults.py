@@ -124,7 +124,7 @@ def test_replacement_has_a_new_name_and_id_but_the_same_pool_and_class() -> None
         await inject(harness.server, C1, "add-spot-client")
         await harness.later(20.0)
         await inject(harness.server, "c2", "replace")
-        await harness.later(60.0)
+        await harness.later(61.0)
         nodes = sorted(harness.cluster.world.nodes["global"].values(), key=lambda node: node.setup.name)
 
         assert [(node.setup.name, node.status, node.setup.node_pool, node.setup.node_class) for node in nodes] == [
@@ -132,6 +132,7 @@ def test_replacement_has_a_new_name_and_id_but_the_same_pool_and_class() -> None
             ("c2", "down", "spot", "preemptible"),
             ("c3", "ready", "spot", "preemptible"),
         ]
+        assert nodes[1].modify_index < nodes[2].create_index
         assert harness.monitored[-1][-2:] == ["c1", "c3"]
 
     run_with_harness(scenario)
