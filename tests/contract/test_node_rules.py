@@ -239,6 +239,11 @@ STORIES = [
         {},
     ),
     without_a_leader("loss of the leader does not split the warning about NAT", [BEHIND_NAT], {UNREACHABLE: 1}),
+    RuleTest(
+        "client that dies together with the leader is not called unreachable",
+        over_time((START, EXPORTER.sees(Client("c1"))), (20, EXPORTER.sees(LOST, has_leader=False))),
+        {START + 11: {}, START + 15: {NOT_LIVE: 1}},
+    ),
     in_two_places("clients of another cluster have the same names", Exporter(cluster="dev")),
     in_two_places("clients of another region have the same names", Exporter("e2:9441", region="us")),
     restarted_beside_a_namesake(),

@@ -207,6 +207,12 @@ def exporter_restart() -> Series:
     return changed(healthy(), ("nomad_agent_live.*agent=.s3", blip), flat("nomad_agent_ready.*agent=.s3", 0))
 
 
+def name_becomes_known() -> Series:
+    """Return a series of c1 with its node ID as ``member``, which ends while the alert about a server is pending."""
+    labels = 'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global",agent="c1",role="client"'
+    return {f'nomad_agent_info{{{labels},member="0a1b2c3d"}}': [(1, START + 2), ("stale", 0)]}
+
+
 ANOTHER_REGION = {
     key.replace('region="global"', 'region="us"'): value
     for key, value in incident(CASES_BY_NAME["NomadAgentNotLive warning"], SECOND).items()
@@ -266,6 +272,16 @@ WHOLE = [
         "stalled exporter of a pair is a ticket",
         incident(STALLED) | healthy(SECOND, STALLED.length),
         {STALLED.fires: {(STALLED.alert, WARNING): 1}},
+    ),
+    RuleTest(
+        "stalled polls of one agent are a warning",
+        changed(healthy(), ("agent=.s2.*live.*reason=.ok", [("stale", 0)]), flat("agent=.s2.*exporter_stalled", 1)),
+        {STALLED.fires: {(STALLED.alert, WARNING): 1}},
+    ),
+    RuleTest(
+        "client whose name becomes known stops no rule",
+        incident(NOT_LIVE) | name_becomes_known(),
+        {NOT_LIVE.fires: NOT_LIVE.firing},
     ),
     RuleTest(
         "agent that never responded is a ticket",

@@ -208,7 +208,10 @@ ABSENT_AT_FIRST = (
     'nomad_agent_info{ABOUT,agent="c1",member="c1",nomad_region="global",role="client",version="1.10.5"}',
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="leader_contact_lost"}',
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="raft_apply_lag"}',
-    'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="live",reason="exporter_stalled"}',
+    *(
+        f'nomad_agent_verdict_reason{{ABOUT,agent="{agent}",verdict="live",reason="exporter_stalled"}}'
+        for agent in ("s1", "s2", "s3", "c1", "c2", "c3", "c4")
+    ),
     'nomad_exporter_poll_failing{ABOUT,agent="s2",source="self",reason="unauthorized"}',
     'nomad_exporter_poll_failing{ABOUT,agent="c1",source="self",reason="unauthorized"}',
     'nomad_exporter_poll_failing{ABOUT,agent="c1",source="health",reason="proxy"}',

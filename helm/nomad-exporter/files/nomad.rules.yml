@@ -70,12 +70,17 @@ groups:
               )
           or on (job, instance, nomad_cluster, agent) nomad:agent_without_info:instance
 
+      # How many agents each exporter monitors in each cluster.
+      - record: nomad:exporter_agents:count
+        expr: |
+          count by (job, instance, nomad_cluster) (nomad:agent_info:instance)
+
       # The exporters. An exporter that monitors only one agent, as on each node, has its instance in the label
       # `exporter`. That label keeps the agents of such exporters apart, even if they have the same name.
       - record: nomad:exporter_info:view
         expr: |
-          label_replace(count by (job, instance) (nomad:agent_info:instance) == 1, "exporter", "$1", "instance", "(.+)")
-          or on (job, instance) group by (job, instance) (last_over_time(nomad_exporter_build_info[3m]))
+          label_replace(sum by (job, instance) (nomad:exporter_agents:count) == 1, "exporter", "$1", "instance", "(.+)")
+          or on (job, instance) group by (job, instance) (nomad:exporter_agents:count)
 
       # The agents of each exporter, with the label `exporter`.
       - record: nomad:agent_info:view
@@ -102,24 +107,32 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
           )
 
-      # Whether the servers list a node as down or disconnected. `member` is the node's own name. It differs from `agent`
-      # if another agent has that name, or if the cluster has several regions.
-      - record: nomad:node_down:best
+      # The nodes that the servers list as down or disconnected.
+      - record: nomad:node_status_down:info
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_node_name_info[3m]))
-          * on (job, nomad_cluster, nomad_region, agent) group_left ()
-            max by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m]))
-          or on (job, nomad_cluster, nomad_region, agent) label_replace(
-            max by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m])),
-            "member", "$1", "agent", "(.+)"
-          )
+          group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status=~"down|disconnected"}[3m]) == 1)
 
-      # Only the nodes that are down or disconnected. Without a leader there is no list of nodes, and the servers change
-      # no status, so the last result is kept.
+      # The same nodes, with their own name in `member`. That name differs from `agent` if another agent has the name, or
+      # if the cluster has several regions. Without a leader there is no list of nodes, and the servers change no status,
+      # so the last result is kept.
       - record: nomad:node_down:info
         expr: |
-          nomad:node_down:best == 1
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            last_over_time(nomad_node_name_info[3m]) and on (job, nomad_cluster, nomad_region, agent) nomad:node_status_down:info
+          )
+          or on (job, nomad_cluster, nomad_region, agent) label_replace(nomad:node_status_down:info, "member", "$1", "agent", "(.+)")
           or nomad:node_down:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+
+      # All listed nodes: 1 if the node is down or disconnected, and otherwise 0.
+      - record: nomad:node_down:best
+        expr: |
+          nomad:node_down:info and on (job, nomad_cluster, nomad_region, agent) nomad:node_status_down:info
+          or on (job, nomad_cluster, nomad_region, agent)
+            0 * group by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_node_name_info[3m]))
+          or on (job, nomad_cluster, nomad_region, agent) 0 * label_replace(
+            group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status="down"}[3m])),
+            "member", "$1", "agent", "(.+)"
+          )
 
       # Agents that have vanished together with the exporter on their node, with the time of that, for one day.
       # An agent has not vanished if its exporter is back, also at a new address. A client that monitored servers have
@@ -145,13 +158,15 @@ groups:
 
       # Clients that respond to no exporter, although the servers receive their heartbeats. If several nodes have one
       # name, `agent` tells which of them is down. The exporter on a node does not know that label, so there any node
-      # with the name counts. Without a leader, the last result is kept.
+      # with the name counts. Without a leader, the clients that were already unreachable five minutes ago are kept.
+      # The others may have died together with the servers.
       - record: nomad:client_unreachable:info
         expr: |
           nomad:agent_silent:info{role="client"}
           and on (nomad_cluster, nomad_region, member) (
             nomad:node_down:best == 0
-            or nomad:client_unreachable:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
+            or (nomad:client_unreachable:info and nomad:client_unreachable:info offset 5m)
+              and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
           )
           unless on (nomad_cluster, nomad_region, agent, member) nomad:node_down:info
           unless (nomad:agent_silent:info{exporter!=""} and on (nomad_cluster, nomad_region, member) nomad:node_down:info)
@@ -856,43 +871,23 @@ groups:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
 
-      # This alert also fires after the certificate has expired.
-      - alert: NomadCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          ) - time() < 86400
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: &certificate_expires >-
-            The certificate of {{ or $labels.member $labels.agent }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-          description: &renew_certificate >-
-            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
-            `systemctl reload nomad` on the agent's machine. No restart is needed.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
-
-      # A week leaves time to renew the certificate by hand.
-      - alert: NomadCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          ) - time() < 604800
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: *certificate_expires
-          description: *renew_certificate
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
-
   - name: nomad-exporter
     rules:
+      # How many agents of each exporter were reported as stalled in every scrape of the last 3 minutes.
+      - record: nomad:exporter_agents_stalled:count
+        expr: |
+          count by (job, instance) (
+            sum by (job, instance, nomad_cluster, agent) (
+              count_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m])
+            )
+            >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
+          )
+
+      # The agents of each exporter that had a failed poll in the last 5 minutes.
+      - record: nomad:agent_poll_failed:view
+        expr: |
+          nomad:agent_info:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
+
       # The rule remembers the scrape jobs of the last day. With absent(), the alert would have no labels, and one
       # scrape job would hide the loss of another.
       - alert: NomadExporterDown
@@ -929,8 +924,7 @@ groups:
       # All verdicts are then unknown, and an unknown verdict raises no other alert.
       - alert: NomadExporterStalled
         expr: |
-          group by (job) (last_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m]))
-          unless on (job) last_over_time(nomad_agent_verdict_reason{verdict="live", reason!="exporter_stalled"}[3m])
+          sum by (job) (nomad:exporter_agents_stalled:count) >= sum by (job) (nomad:exporter_agents:count)
         for: 2m
         keep_firing_for: 5m
         labels:
@@ -946,13 +940,7 @@ groups:
       # The polls of a few agents can stall while those of the other agents go on.
       - alert: NomadExporterStalled
         expr: |
-          count by (job, instance) (
-            group by (job, instance, nomad_cluster, agent) (
-              last_over_time(nomad_agent_verdict_reason{verdict="live", reason="exporter_stalled"}[3m])
-            )
-            unless on (job, instance, nomad_cluster, agent)
-              last_over_time(nomad_agent_verdict_reason{verdict="live", reason!="exporter_stalled"}[3m])
-          )
+          nomad:exporter_agents_stalled:count
         for: 2m
         labels:
           severity: warning
@@ -995,10 +983,10 @@ groups:
                 sum by (job, instance, nomad_cluster, agent, source, reason) (
                   count_over_time(nomad_exporter_poll_failing[5m])
                 )
-                > on (job, instance, nomad_cluster, agent) group_left ()
-                0.9 * sum by (job, instance, nomad_cluster, agent) (count_over_time(nomad_agent_live[5m]))
+                > on (job, instance) group_left ()
+                0.9 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
               )
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
             )
             unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
           )
@@ -1014,19 +1002,21 @@ groups:
             them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
 
+      # The newest answer of any agent is more than 20 seconds older than the scrape that reports it.
       # This alert does not wait, because the verdicts expire --poll.max-age after the last answer.
       - alert: NomadAllPollsFailing
         expr: |
           min by (job, nomad_cluster, nomad_region) (
-            (
-              timestamp(nomad_exporter_poll_last_success_timestamp_seconds{source="health"})
-              - nomad_exporter_poll_last_success_timestamp_seconds{source="health"}
+            max by (job, instance) (timestamp(nomad_exporter_build_info))
+            - on (job, instance) group_right () max by (job, instance, nomad_cluster, nomad_region) (
+              nomad_exporter_poll_last_success_timestamp_seconds{source="health"}
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_info:view
             )
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
           ) > 20
           and on (job, nomad_cluster, nomad_region) (
-            nomad_exporter_poll_failing{source="health", reason=~"certificate_expired|credentials|dns|internal|proxy|tls|unauthorized"}
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            nomad:agent_poll_failed:view
+            and on (job, instance, nomad_cluster, agent)
+              nomad_exporter_poll_failing{source="health", reason=~"certificate_expired|credentials|dns|internal|proxy|tls|unauthorized"}
           )
         for: 0s
         keep_firing_for: 5m
@@ -1040,62 +1030,6 @@ groups:
             The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
             them. Do not restart Nomad. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
-
-      # The threshold is a share of the validity, because a workload identity lives for only an hour.
-      - alert: NomadExporterTokenExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (
-            (
-              last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
-              < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800)
-            )
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          )
-        for: 1m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-          description: >-
-            Without a valid token, the exporter can read only the health of the agents. Write a new token to the token file.
-            No restart is needed. First look: `nomad acl token self`, with the exporter's token in NOMAD_TOKEN.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
-
-      # This alert is critical, because all polls that use the certificate will fail.
-      - alert: NomadExporterCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          ) - time() < 86400
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: &client_certificate_expires >-
-            The exporter's client certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
-          description: &replace_client_certificate >-
-            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
-            key. No restart is needed.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
-
-      # A week leaves time to renew the certificate by hand.
-      - alert: NomadExporterCertificateExpiring
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (
-            last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          ) - time() < 604800
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: *client_certificate_expires
-          description: *replace_client_certificate
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
 
       # At its next start, the exporter would fail, or would accept an emptied file.
       - alert: NomadExporterReloadFailed
@@ -1116,7 +1050,7 @@ groups:
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
-          unless on (job, nomad_cluster) last_over_time(nomad_agent_live[3m])
+          unless on (job, nomad_cluster) nomad:exporter_agents:count
         for: 5m
         keep_firing_for: 5m
         labels:
@@ -1177,3 +1111,97 @@ groups:
             The exporter sends these agents no token. Find out whose they are before you allow them.
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'
+
+  - name: nomad-credentials
+    rules:
+      # The seconds that are left of each certificate and token that expires soon, or has expired. A week leaves time for a
+      # renewal by hand. For a token, the limit is also a share of its validity, because a workload identity lives for
+      # only an hour.
+      - record: nomad:credential_expiring:seconds
+        expr: |
+          min by (job, nomad_cluster, nomad_region, agent, member, credential) (
+            (
+              label_replace(
+                last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+                "credential", "agent_certificate", "", ""
+              )
+              or label_replace(
+                last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+                "credential", "client_certificate", "", ""
+              )
+              or label_replace(
+                last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
+                < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800),
+                "credential", "token", "", ""
+              )
+            )
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+          )
+
+      - alert: NomadCertificateExpiring
+        expr: |
+          min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"}) < 86400
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: &certificate_expires >-
+            The certificate of {{ or $labels.member $labels.agent }} of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          description: &renew_certificate >-
+            Whoever verifies the certificate cannot connect to this agent after the expiry. Renew the certificate, then run
+            `systemctl reload nomad` on the agent's machine. No restart is needed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
+
+      - alert: NomadCertificateExpiring
+        expr: |
+          min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: *certificate_expires
+          description: *renew_certificate
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
+
+      - alert: NomadExporterTokenExpiring
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="token"})
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          description: >-
+            Without a valid token, the exporter can read only the health of the agents. Write a new token to the token file.
+            No restart is needed. First look: `nomad acl token self`, with the exporter's token in NOMAD_TOKEN.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
+
+      - alert: NomadExporterCertificateExpiring
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"}) < 86400
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: &client_certificate_expires >-
+            The exporter's client certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          description: &replace_client_certificate >-
+            Agents that verify the certificate reject all polls after the expiry. Replace the files of the certificate and its
+            key. No restart is needed.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
+
+      - alert: NomadExporterCertificateExpiring
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: *client_certificate_expires
+          description: *replace_client_certificate
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
