@@ -186,6 +186,14 @@ OLDER = Exporter(has_conditions=False)
 
 STORIES = [
     lost_until_replaced(),
+    RuleTest(
+        "warnings end before the critical alert that inhibits them",
+        over_time(
+            (15, EXPORTER.sees(Client("w"), LOST, Client("c2", "disconnected"))),
+            (10, EXPORTER.sees(Client("w"), Client("c1", "replaced"), Client("c2"), Client("new"))),
+        ),
+        {14: {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 17: {MOST_CLIENTS: 1}, 18: {}},
+    ),
     always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
     always_somebody_else("drivers that start late on one client after the other raise nothing", drivers=NO_DOCKER),
     RuleTest(
@@ -210,7 +218,11 @@ STORIES = [
     RuleTest(
         "disconnected client that goes down is never without a warning",
         over_time((15, EXPORTER.sees(*WORKING, Client("c1", "disconnected"))), (20, EXPORTER.sees(*WORKING, LOST))),
-        {**during(12, 24, {DISCONNECTED: 1}), **during(26, 34, {DOWN: 1})},
+        {
+            **during(12, 24, {DISCONNECTED: 1}),
+            **during(25, 26, {DISCONNECTED: 1, DOWN: 1}),
+            **during(27, 34, {DOWN: 1}),
+        },
     ),
     RuleTest(
         "exporter that remembers a replacement is right",

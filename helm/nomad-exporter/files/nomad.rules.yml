@@ -633,11 +633,13 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
       # The wait is longer than a reboot, or than an autoscaler needs to start a replacement.
+      # This warning and the next must end before the critical NomadClientsNotReady, which inhibits them. Otherwise they
+      # would be sent for clients that are already back.
       - alert: NomadNodeDown
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (nomad:node_missing:info{condition="lost"})
         for: 10m
-        keep_firing_for: 5m
+        keep_firing_for: 2m
         labels:
           severity: warning
         annotations:
@@ -654,9 +656,14 @@ groups:
       # A disconnected node goes down when its allocations expire. This alert is kept until NomadNodeDown then fires.
       - alert: NomadNodeDisconnected
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_missing:info{condition="disconnected"})
+          group by (job, nomad_cluster, nomad_region, agent) (
+            nomad:node_missing:info{condition="disconnected"}
+            or nomad:node_missing:info
+              and on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDisconnected", alertstate="firing"}
+              unless on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDown", alertstate="firing"}
+          )
         for: 10m
-        keep_firing_for: 10m
+        keep_firing_for: 2m
         labels:
           severity: warning
         annotations:
