@@ -169,7 +169,8 @@ def test_without_a_leader_the_last_states_stay_until_they_are_too_old(monitor: M
     before = monitor.series("nomad_(node|cluster_nodes)")
     monitor.poll_for(4 * INTERVAL)
 
-    assert len(before) == 3 * (4 + 1 + 1 + 1 + 1 + 1) + 8
+    # Each node has four statuses, two drivers, and its condition, eligibility, drain and info.
+    assert len(before) == 3 * (4 + 2 + 4) + 8
     assert monitor.series("nomad_(node|cluster_nodes)") == []
 
 
