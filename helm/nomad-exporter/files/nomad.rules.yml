@@ -77,9 +77,13 @@ groups:
 
       # The exporters. An exporter that monitors only one agent, as on each node, has its instance in the label
       # `exporter`. That label keeps the agents of such exporters apart, even if they have the same name.
+      # The `and` is for VictoriaMetrics, whose `or` would keep the labels of a series that only a comparison has dropped.
       - record: nomad:exporter_info:view
         expr: |
-          label_replace(sum by (job, instance) (nomad:exporter_agents:count) == 1, "exporter", "$1", "instance", "(.+)")
+          label_replace(
+            group by (job, instance) (nomad:exporter_agents:count) and sum by (job, instance) (nomad:exporter_agents:count) == 1,
+            "exporter", "$1", "instance", "(.+)"
+          )
           or on (job, instance) group by (job, instance) (nomad:exporter_agents:count)
 
       # The agents of each exporter, with the label `exporter`.
