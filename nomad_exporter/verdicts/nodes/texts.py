@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 
 from nomad_exporter.regions.nodes.node import Driver, Node
+from nomad_exporter.verdicts.commands import nomad_command
 from nomad_exporter.verdicts.nodes.conditions import NodeCondition
 from nomad_exporter.verdicts.nodes.verdict import JudgedNode
 
@@ -35,10 +35,4 @@ def describe_driver(driver: Driver) -> str:
 
 def node_command(subcommand: str, node: Node, region: str = "") -> str:
     """Return ``nomad node SUBCOMMAND`` for a node, quoted for a shell. Name the ``region`` if it is given."""
-    arguments = []
-    if region:
-        arguments.append(f"-region={region}")
-    if node.id.startswith("-"):
-        arguments.append("--")
-    arguments.append(node.id)
-    return f"nomad node {subcommand} {shlex.join(arguments)}"
+    return nomad_command(f"node {subcommand}", {"region": region}, node.id)

@@ -51,7 +51,7 @@ class _Advice(NamedTuple):
 
 
 _RETIRED_REMEDY = (
-    "Nothing needs to be done. The exporter stops polling a client 15 minutes after the servers list it as down."
+    "The client needs no repair. The exporter stops polling it 15 minutes after the servers list it as down."
 )
 
 _ADVICE: Mapping[Silence, _Advice] = {
