@@ -18,7 +18,7 @@ from tools.rules import FILES
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Play the day, and return the exit code, which is 1 if an alert has fired."""
+    """Play the day, and return the exit code, which is 1 if a warning or a critical alert has fired."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="number of the day (default: 1)")
     parser.add_argument("--hours", type=float, default=24, help="length of the day (default: 24)")
@@ -49,7 +49,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             f"up to {max(counts.values())} at once"
         )
     print(f"{len(outcome.firing)} kinds of alerts have fired")
-    return 1 if outcome.firing else 0
+    return 1 if any(alert.severity != "info" for alert in outcome.firing) else 0
 
 
 if __name__ == "__main__":
