@@ -62,8 +62,13 @@ def test_schema_knows_every_key_of_a_seed_but_secrets():
 def undocumented(values: dict[str, Any], documented: Collection[str], prefix: str = "") -> Iterator[str]:
     """Yield the values that have no row of their own, unless a value that includes them has one."""
     for key, value in values.items():
-        if f"`{prefix}{key}`" not in documented:
-            yield from undocumented(value, documented, f"{key}.") if value and not prefix else [f"{prefix}{key}"]
+        name = f"{prefix}{key}"
+        if f"`{name}`" in documented:
+            continue
+        if value and isinstance(value, dict):
+            yield from undocumented(value, documented, f"{name}.")
+        else:
+            yield name
 
 
 def test_every_value_is_documented_and_in_the_schema() -> None:
