@@ -116,9 +116,8 @@ def seed_that_dies(pair: Pair) -> Iterator[None]:
     """Let the first exporter discover the cluster a second time through a client, which then dies."""
     client = next(agent for agent in pair.config["agents"] if agent["name"] == "c1")
     pair.reload({**pair.config, "discover": [{"address": client["address"], "cluster": "lab"}]})
-    eventually(
-        lambda: any(each.value for each in pair.exporters[0].samples("nomad_exporter_discovery_answering_seeds"))
-    )
+    # An answer of the seed is not enough. If that round times out, the exporter knows no server to ask instead.
+    eventually(lambda: pair.exporters[0].samples("nomad_exporter_discovery_last_success_timestamp_seconds"))
     pair.demo.do("c1", "kill")
     yield
     pair.demo.do("c1", "start")
