@@ -18,10 +18,6 @@ def _unchanged(_: RegionKey, answer: A) -> A:
     return answer
 
 
-def _not_judged(answer: A, _previous: object, _now: float) -> A:
-    return answer
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Subject(Generic[A, M]):
     """Everything that is specific to one subject, under the current configuration. Durations are in seconds."""
@@ -45,7 +41,7 @@ class Subject(Generic[A, M]):
 
     If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
     """
-    judge: Callable[[A, Any, float], Any] = _not_judged
+    judge: Callable[[A, Any, float], Any]
     """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read."""
 
     def covers(self, region: RegionKey) -> bool:
