@@ -2,7 +2,8 @@
 
 Nomad does not know that one machine replaces another, so the exporter counts. A new node replaces at most one node of
 the same datacenter, node pool and class. A fleet that refills then has no lost nodes, and a fleet that shrinks has as
-many as it lacks. A drained node takes a successor, too, so that a planned exchange does not hide a loss.
+many as it lacks. A new node can also replace a drained node. Otherwise the new machine of a planned exchange would
+count as the replacement of an unrelated lost node.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ def find_successors(
 def _lasting_pairs(previous: Mapping[str, str], by_id: Mapping[str, JudgedNode], now: float) -> dict[str, str]:
     """Return the previous pairs that still hold.
 
-    A pair outlasts the removal of one of its nodes. Otherwise a successor could replace a second node.
+    A pair is kept after Nomad has removed the dead node, so that its successor cannot replace a second node. It is also
+    kept after Nomad has removed the successor, so that the dead node does not count as lost again.
     """
     lasting = {}
     for old_id, new_id in previous.items():
@@ -73,10 +75,11 @@ def _lasting_pairs(previous: Mapping[str, str], by_id: Mapping[str, JudgedNode],
 
 
 def _is_provisional(old: JudgedNode, new: JudgedNode, now: float) -> bool:
-    """Return whether a new node fills a gap, but may still turn out to replace a node that is about to go.
+    """Return whether a pair must be decided again, because ``new`` may be meant for a node that is about to go down.
 
-    If such a pair were final, a fleet that starts its replacements early would pass the gap from node to node for ever.
-    And a drained node may be part of a scale-in, which must not take the replacement of a loss.
+    That is so for ``EXCHANGE_SECONDS`` after ``new`` has registered, if ``old`` went down long ago or was drained.
+    Otherwise, in a fleet that starts its replacements early, each new node would replace the previous loss, and the
+    newest dead node would always count as lost.
     """
     has_just_joined = new.is_first_seen_exact and now - new.first_seen <= EXCHANGE_SECONDS
     is_exchange = old.is_since_exact and new.first_seen - old.since <= EXCHANGE_SECONDS
