@@ -24,20 +24,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--hours", type=float, default=24, help="length of the day (default: 24)")
     parser.add_argument("--clients", type=int, default=36, help="size of the fleet, at least 6 (default: 36)")
     parser.add_argument(
-        "--late-before-restart", action="store_true", help="no early replacement that a restart forgets"
-    )
-    parser.add_argument(
         "--default-polls", action="store_true", help="the exporter's default intervals, which is slower"
     )
     options = parser.parse_args(arguments)
     logging.getLogger("nomad_exporter").addHandler(logging.NullHandler())
 
-    plan = spot_day(
-        options.seed,
-        size=options.clients,
-        seconds=options.hours * HOUR,
-        is_late_before_restart=options.late_before_restart,
-    )
+    plan = spot_day(options.seed, size=options.clients, seconds=options.hours * HOUR)
     polls = {} if options.default_polls else COARSE_POLLS
     with TemporaryDirectory() as folder:
         outcome = play(plan, [file.read_text() for file in FILES], Path(folder), polls)

@@ -19,6 +19,7 @@ from nomad_exporter.nomad.sources.source import Poll
 from nomad_exporter.regions.jobs.model import Jobs
 from nomad_exporter.regions.jobs.source import JOBS, JobOptions, jobs_poll
 from nomad_exporter.regions.listing import Listing
+from nomad_exporter.regions.nodes.history_source import read_nodes
 from nomad_exporter.regions.nodes.model import Nodes, with_names
 from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.subject import Subject
@@ -36,6 +37,7 @@ def subjects(
     return [
         Subject(
             source=NODES,
+            requests=lambda _: read_nodes,
             is_enabled=True,
             interval=config.poll.interval,
             timeout=config.poll.timeout,

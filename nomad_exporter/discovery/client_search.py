@@ -15,7 +15,7 @@ from nomad_exporter.discovery.round import Ask, DiscoveryError
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
-from nomad_exporter.nomad.sources.node import NodeDetails, node_details
+from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, node_details
 from nomad_exporter.nomad.versions import major_and_minor
 from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.regions.nodes.node import DOWN, Node
@@ -169,7 +169,7 @@ def _read_details(ask: Ask, clients: Clients) -> tuple[Mapping[Node, NodeDetails
         try:
             details[node] = ask(node_details(node.id))
         except DiscoveryError as error:
-            if not _concerns_only_one_node(error.failure):
+            if not concerns_only_one_node(error.failure):
                 return details, error.failure
             details[node] = NodeDetails()
     return details, None
@@ -182,9 +182,3 @@ def _nodes_that_need_details(clients: Clients) -> list[Node]:
     lost = [node for node in selected if node.is_down_without_drain]
     lost.sort(key=lambda node: node.modify_index, reverse=True)
     return without_address + lost[:MAX_LOST_NODES]
-
-
-def _concerns_only_one_node(failure: Failure) -> bool:
-    """Return whether the request for a node failed because of that node, so that other nodes can still be requested."""
-    # A node can register data that is invalid or too large, and the servers may have removed it meanwhile.
-    return failure.reason in (FailureReason.DECODE, FailureReason.TOO_LARGE) or failure.status == 404

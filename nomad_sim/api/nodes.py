@@ -6,7 +6,7 @@ from typing import Any
 
 from nomad_sim import go
 from nomad_sim.model.drivers import Health
-from nomad_sim.model.nodes import Drain, Node
+from nomad_sim.model.nodes import Drain, Event, Node
 
 Json = dict[str, Any]
 
@@ -53,12 +53,24 @@ def whole_node(node: Node) -> Json:
         **stub,
         "Attributes": attributes,
         "DrainStrategy": None,
+        "Events": [_event(event) for event in node.events],
         "HTTPAddr": go.join_host_port(setup.host, setup.http),
+        "LastMissedHeartbeatIndex": node.first_missed_index,
         "Links": {},
         "Meta": {},
         "SecretID": "",
         "StatusUpdatedAt": int(max(node.last_heartbeat, node.last_missed)),
         "TLSEnabled": setup.tls is not None,
+    }
+
+
+def _event(event: Event) -> Json:
+    return {
+        "CreateIndex": event.index,
+        "Details": None,
+        "Message": event.message,
+        "Subsystem": "Cluster",
+        "Timestamp": go.rfc3339(event.time),
     }
 
 

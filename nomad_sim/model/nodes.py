@@ -11,6 +11,9 @@ from nomad_sim.setup import Setup
 
 READY, DISCONNECTED, DOWN = "ready", "disconnected", "down"
 
+MAX_EVENTS = 10
+"""How many events of a node the servers keep."""
+
 
 @dataclass(frozen=True, slots=True)
 class Drain:
@@ -19,6 +22,15 @@ class Drain:
     started: float
     updated: float
     status: str = "draining"
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """An event of a node, with its time on the cluster's clock and its index in the Raft log."""
+
+    message: str
+    time: float
+    index: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +57,10 @@ class Node:
     """Whether the node has allocations that may outlast its heartbeats. The next heartbeat ends that."""
     last_missed: float = 0.0
     """When the leader last noted a missed heartbeat; 0 while the node is ready."""
+    first_missed_index: int = 0
+    """The log entry of the first heartbeat that was missed since the node was ready; 0 while the node is ready."""
+    events: tuple[Event, ...] = ()
+    """The newest events about registrations and heartbeats. Drains and drivers cause no events here."""
 
     @property
     def is_schedulable(self) -> bool:
@@ -67,7 +83,11 @@ def record_heartbeat(
     """Return the nodes after a client's heartbeat; ``index`` is the log entry of the registration, or 0 without one."""
     known = nodes.get(setup.id)
     if known is None:
-        return {**nodes, setup.id: Node(setup, READY, index, index, now, ttl, docker=docker, fingerprinted=now)}
+        events = (Event("Node registered", now),)
+        node = Node(setup, READY, index, index, now, ttl, docker=docker, fingerprinted=now, events=events)
+        return {**nodes, setup.id: node}
+    if known.status == DOWN:
+        known = _with_event(known, Event("Node re-registered", now, index))
     node = replace(
         known,
         setup=setup,
@@ -79,8 +99,13 @@ def record_heartbeat(
         fingerprinted=known.fingerprinted if docker is known.docker else now,
         can_disconnect=False,
         last_missed=0.0,
+        first_missed_index=0,
     )
     return {**nodes, setup.id: node}
+
+
+def _with_event(node: Node, event: Event) -> Node:
+    return replace(node, events=(*node.events, event)[-MAX_EVENTS:])
 
 
 def is_ready(nodes: Nodes, setup: Setup, docker: Health = Health.HEALTHY) -> bool:
@@ -112,7 +137,13 @@ def mark_silent(nodes: Nodes, names: tuple[str, ...], index: int, now: float, ti
 
     def marked(node: Node) -> Node:
         is_expected_back = node.can_disconnect and now < node.last_heartbeat + timing.lost_after
-        return replace(node, status=DISCONNECTED if is_expected_back else DOWN, modify_index=index, last_missed=now)
+        return replace(
+            _with_event(node, Event("Node heartbeat missed", now, index)),
+            status=DISCONNECTED if is_expected_back else DOWN,
+            modify_index=index,
+            last_missed=now,
+            first_missed_index=node.first_missed_index or index,
+        )
 
     return {**nodes, **{name: marked(nodes[name]) for name in names}}
 

@@ -1,4 +1,4 @@
-"""The details of one node that the list of nodes lacks. Only discovery requests them."""
+"""The request for one node, and the details that discovery needs and the list of nodes lacks."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.nomad.agent import Address, Scheme, advertised_address
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources.source import Source
 
@@ -43,4 +44,15 @@ def _decode(reply: Reply) -> NodeDetails:
 
 def node_details(node_id: str) -> Source[NodeDetails]:
     """Return the source of one node."""
-    return Source(name="node", path=f"/v1/node/{quote(node_id, safe='')}?stale", decode=_decode)
+    return Source(name="node", path=node_path(node_id), decode=_decode)
+
+
+def node_path(node_id: str) -> str:
+    """Return the path and the query of the request for one node."""
+    return f"/v1/node/{quote(node_id, safe='')}?stale"
+
+
+def concerns_only_one_node(failure: Failure) -> bool:
+    """Return whether the request for a node failed because of that node, so that other nodes can still be requested."""
+    # A node can register data that is invalid or too large, and the servers may have removed it meanwhile.
+    return failure.reason in (FailureReason.DECODE, FailureReason.TOO_LARGE) or failure.status == 404

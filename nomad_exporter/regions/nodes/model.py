@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.regions.nodes.history import HistorySearch
 from nomad_exporter.regions.nodes.node import NODE_STATUSES, Node
 from nomad_exporter.regions.nodes.succession import successors_with_same_name
 
@@ -43,6 +44,8 @@ class Nodes:
     has_leader: bool = True
     """Whether the server that answered knew a leader."""
     names: NodeNames = OWN_NAMES
+    history: HistorySearch = field(default_factory=HistorySearch)
+    """What happened to the nodes before the exporter first listed them."""
 
     @cached_property
     def successors(self) -> Mapping[str, str]:

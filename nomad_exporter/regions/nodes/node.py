@@ -57,6 +57,16 @@ class Node:
     """The name that the node has registered, if ``name`` differs from it."""
 
     @property
+    def group(self) -> tuple[str, str, str]:
+        """The datacenter, node pool and class. Only nodes of the same group can replace each other."""
+        return self.datacenter, self.pool, self.node_class
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether the servers miss the node's heartbeats."""
+        return self.status in (DOWN, "disconnected")
+
+    @property
     def is_drained(self) -> bool:
         """Whether a drain has emptied the node, and the node has stayed ineligible.
 

@@ -8,13 +8,15 @@ from dataclasses import replace
 from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.regions.nodes.node import Node
 from nomad_exporter.verdicts.nodes.conditions import GONE, MISSING, NodeCondition, own_condition
+from nomad_exporter.verdicts.nodes.recall import recall
 from nomad_exporter.verdicts.nodes.replacement import find_successors
 from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
 
 
 def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> JudgedNodes:
     """Return the condition of each node at the Unix time ``now``. Return ``previous`` itself if no node has changed."""
-    if previous and previous.answer.listed is nodes.listed and previous.answer.names == nodes.names:
+    has_new_history = nodes.history.has_result and not (previous and previous.answer.history.has_result)
+    if previous and _has_same_nodes(previous.answer, nodes) and not has_new_history:
         return previous
 
     known = {judged.node.id: judged for judged in previous.nodes} if previous else {}
@@ -25,8 +27,17 @@ def judge_nodes(nodes: Nodes, previous: JudgedNodes | None, now: float) -> Judge
         else:
             judged_alone.append(_judge_new_node(node, now, is_first_list=previous is None))
 
-    successors = find_successors(nodes, judged_alone, previous.successors if previous else {}, now)
+    earlier_pairs = previous.successors if previous else {}
+    if has_new_history:
+        judged_alone = [recall(judged, nodes.history.found.get(judged.node.id)) for judged in judged_alone]
+        earlier_pairs = {}  # These pairs were chosen without the times.
+
+    successors = find_successors(nodes, judged_alone, earlier_pairs, now)
     return JudgedNodes(nodes, tuple(_mark_if_replaced(judged, successors) for judged in judged_alone), successors)
+
+
+def _has_same_nodes(one: Nodes, other: Nodes) -> bool:
+    return one.listed is other.listed and one.names == other.names
 
 
 def _judge_new_node(node: Node, now: float, *, is_first_list: bool) -> JudgedNode:

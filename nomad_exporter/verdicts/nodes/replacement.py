@@ -90,8 +90,7 @@ def _groups(nodes: Iterable[JudgedNode]) -> Iterable[list[JudgedNode]]:
     """Return the groups of nodes that can replace each other."""
     groups = defaultdict(list)
     for judged in nodes:
-        node = judged.node
-        groups[node.datacenter, node.pool, node.node_class].append(judged)
+        groups[judged.node.group].append(judged)
     return groups.values()
 
 
@@ -111,6 +110,8 @@ def _pair_exchanges(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]
     successors = {}
     for loss in _seen_losses(gone):
         position = _first_possible_successor(loss, arrivals)
+        while position < len(arrivals) and not _has_outlasted(arrivals[position], loss):
+            del arrivals[position]
         if position < len(arrivals) and arrivals[position].first_seen - loss.since <= EXCHANGE_SECONDS:
             successors[loss.node.id] = arrivals.pop(position).node.id
     return successors
@@ -124,6 +125,14 @@ def _first_possible_successor(loss: JudgedNode, arrivals: Sequence[JudgedNode]) 
     return min(first_before_loss, first_after_loss)
 
 
+def _has_outlasted(arrival: JudgedNode, loss: JudgedNode) -> bool:
+    """Return whether a new node is ready, or has stopped being ready only after a loss."""
+    if arrival.condition is NodeCondition.READY:
+        return True
+    end_index = arrival.loss_index if arrival.condition in GONE else arrival.node.modify_index
+    return end_index > loss.loss_index
+
+
 def _pair_late_replacements(gone: Sequence[JudgedNode], candidates: Sequence[JudgedNode]) -> dict[str, str]:
     """Pair nodes with candidates that registered at any time after their loss. This needs no memory."""
     loss_indexes = {judged.node.id: judged.loss_index for judged in gone}
@@ -131,12 +140,12 @@ def _pair_late_replacements(gone: Sequence[JudgedNode], candidates: Sequence[Jud
 
 
 def _seen_losses(gone: Iterable[JudgedNode]) -> list[JudgedNode]:
-    """Return the nodes that the exporter has seen go: the undrained ones first, and then the oldest loss first."""
+    """Return the nodes whose time of loss is known: the undrained ones first, and then the oldest loss first."""
     seen = [judged for judged in gone if judged.is_since_exact]
     return sorted(seen, key=lambda judged: (judged.condition is NodeCondition.DRAINED, judged.since, judged.loss_index))
 
 
 def _seen_arrivals(candidates: Iterable[JudgedNode]) -> list[JudgedNode]:
-    """Return the ready nodes that the exporter has seen register, the first arrival first."""
-    seen = [judged for judged in candidates if judged.is_first_seen_exact and judged.condition is NodeCondition.READY]
+    """Return the nodes whose time of registration is known, the first arrival first."""
+    seen = [judged for judged in candidates if judged.is_first_seen_exact]
     return sorted(seen, key=lambda judged: (judged.first_seen, judged.node.create_index))

@@ -19,14 +19,14 @@ class JudgedNode:
     node: Node
     condition: NodeCondition
     since: float
-    """When the exporter first saw this condition. A replaced node keeps the time of its loss."""
+    """When the node got this condition. A replaced node keeps the time of its loss."""
     is_since_exact: bool
-    """False if the node already had this condition in the first list that the exporter read."""
+    """False if the node got this condition at an unknown time before ``since``, which is the time of the first list."""
     _: KW_ONLY
     first_seen: float = 0.0
-    """When the exporter first saw the node."""
+    """When the node registered."""
     is_first_seen_exact: bool = False
-    """False if the node was already in the first list that the exporter read."""
+    """False if the node registered at an unknown time before ``first_seen``."""
     loss_index: int = 0
     """The node's ``modify_index`` when it was first seen without heartbeats. It means nothing for other nodes.
 

@@ -19,9 +19,8 @@ MIN_AGE = 8 * MINUTE
 PAUSE = (5 * MINUTE, 35 * MINUTE)
 """The range of the time between two waves of reclaims."""
 
-EARLY_OR_LATE = (-4 * MINUTE, 4 * MINUTE)
-LATE = (1 * MINUTE, 4 * MINUTE)
-"""Ranges of the time from the loss of a machine to the launch of its replacement."""
+REPLACEMENT_DELAY = (-4 * MINUTE, 4 * MINUTE)
+"""The range of the time from the loss of a machine to the launch of its replacement."""
 
 BURST_SHARE = 0.25
 """The share of the waves that take several machines, up to a third of the fleet."""
@@ -65,20 +64,11 @@ class Plan:
         return sum(event.action is action for event in self.events)
 
 
-def spot_day(
-    seed: int,
-    *,
-    size: int = 36,
-    seconds: float = 24 * HOUR,
-    is_late_before_restart: bool = False,
-) -> Plan:
+def spot_day(seed: int, *, size: int = 36, seconds: float = 24 * HOUR) -> Plan:
     """Return a day on which every reclaimed machine is replaced. The same arguments give the same plan.
 
     The fleet grows by a sixth after a quarter of the time, and is drained back after three quarters. The exporter is
     restarted in between. Garbage collection removes a dead node after a third of the time.
-
-    The exporter recognizes a replacement that has registered before the loss only if it has seen both. With
-    ``is_late_before_restart``, there are no such replacements until the restarted exporter has settled.
     """
     planner = _Planner(random.Random(seed), size)  # noqa: S311  # randomness of a simulation, not a secret
     rng = planner.rng
@@ -92,11 +82,10 @@ def spot_day(
     time = rng.uniform(*PAUSE)
     while time < seconds - CALM_END:
         count = rng.randint(2, size // 3) if rng.random() < BURST_SHARE else 1
-        delay = LATE if is_late_before_restart and time < restart + MIN_AGE else EARLY_OR_LATE
         for client in planner.pick(count, time):
             loss = time + rng.uniform(0, MINUTE)
             planner.terminate(client, loss, has_drain=rng.random() < DRAINED_SHARE)
-            planner.launch(loss + rng.uniform(*delay))
+            planner.launch(loss + rng.uniform(*REPLACEMENT_DELAY))
         time += rng.uniform(*PAUSE)
     return Plan(size, seconds, tuple(sorted(planner.events)), node_gc_threshold=seconds / 3)
 

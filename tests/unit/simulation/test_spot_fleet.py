@@ -44,7 +44,7 @@ def test_plan_replaces_every_machine_and_depends_only_on_the_seed() -> None:
 
 
 def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> None:
-    plan = spot_day(3, size=SIZE, seconds=2 * HOUR, is_late_before_restart=True)
+    plan = spot_day(3, size=SIZE, seconds=2 * HOUR)
     outcome = play(plan, shipped_rules(), tmp_path)
 
     assert notifying(outcome) == set()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from nomad_exporter.regions.nodes.history import HistorySearch, NodeHistory, plan_search
 from nomad_exporter.regions.nodes.model import Nodes
 from nomad_exporter.regions.nodes.node import Drain, Node
 from nomad_exporter.verdicts.nodes.conditions import MISSING
@@ -20,6 +21,8 @@ class Fleet:
         self.nodes = {}
         self.index = 0
         self.now = 1_000_000.0
+        self.histories = {}
+        self.search = HistorySearch()
         self.judged = None
         for name in names:
             self.join(name)
@@ -29,11 +32,15 @@ class Fleet:
         self.index += 1
         node = Node(node_id, node_id, address=node_id, status="ready", eligible=True, has_drain_history=True)
         self.nodes[node_id] = replace(node, create_index=self.index, modify_index=self.index, **fields)
+        self.histories[node_id] = NodeHistory(self.now, is_complete=True)
         self.read()
 
     def change(self, node_id, **fields):
         self.index += 1
-        self.nodes[node_id] = replace(self.nodes[node_id], modify_index=self.index, **fields)
+        before = self.nodes[node_id]
+        self.nodes[node_id] = replace(before, modify_index=self.index, **fields)
+        if self.nodes[node_id].is_silent and not before.is_silent:
+            self.histories[node_id] = replace(self.histories[node_id], loss_index=self.index, loss_time=self.now)
         self.read()
 
     def kill(self, *node_ids):
@@ -51,11 +58,20 @@ class Fleet:
         self.now += seconds
 
     def restart_exporter(self):
+        self.restart_exporter_without_histories()
+        self.find_histories()
+
+    def restart_exporter_without_histories(self):
         self.judged = None
+        self.search = plan_search(self.nodes.values())
+        self.read()
+
+    def find_histories(self):
+        self.search = HistorySearch(found={node_id: self.histories[node_id] for node_id in self.search.pending})
         self.read()
 
     def read(self):
-        self.judged = judge_nodes(Nodes(tuple(self.nodes.values())), self.judged, self.now)
+        self.judged = judge_nodes(Nodes(tuple(self.nodes.values()), history=self.search), self.judged, self.now)
 
     def __getitem__(self, node_id):
         return next(judged for judged in self.judged.nodes if judged.node.id == node_id)

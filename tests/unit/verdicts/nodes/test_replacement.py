@@ -144,6 +144,10 @@ def test_disconnected_node_is_replaced_although_its_index_moves(delay):
     fleet.change("b", status="ready")
     assert fleet["a"].condition == "replaced"
 
+    fleet.change("a", status="disconnected")
+    fleet.restart_exporter()
+    assert fleet["a"].condition == "replaced"
+
     fleet.kill("a")
     assert fleet["a"].condition == "replaced"
 
@@ -177,6 +181,24 @@ def test_node_that_registered_before_the_loss_replaces_only_an_older_node(age, l
 
     assert fleet["a"].condition == expected
 
+    fleet.wait(HOUR)
+    fleet.restart_exporter()
+    assert fleet["a"].condition == expected
+
+
+def test_node_that_was_drained_and_stopped_before_a_loss_replaces_nothing():
+    fleet = Fleet("a")
+    fleet.wait(HOUR)
+    fleet.join("b")
+    fleet.drain("b")
+    fleet.kill("b")
+    fleet.wait(MINUTE)
+    fleet.kill("a")
+    assert fleet.missing == {"a"}
+
+    fleet.restart_exporter()
+    assert fleet.missing == {"a"}
+
 
 def test_scale_in_does_not_take_the_replacement_of_a_loss():
     fleet = Fleet("surplus", "a")
@@ -200,6 +222,9 @@ def test_early_replacements_do_not_pass_an_old_gap_from_node_to_node():
         fleet.wait(2 * MINUTE)
         fleet.kill(str(number))
         assert fleet.missing == {"old"}
+
+    fleet.restart_exporter()
+    assert fleet.missing == {"old"}
 
     fleet.purge("old")
     assert fleet.missing == set()
@@ -233,6 +258,8 @@ def test_quick_changes_never_hide_that_the_fleet_is_smaller_than_at_the_start(se
     fleet = Fleet(*living)
     for number in range(80):
         fleet.wait(generator.choice([0, MINUTE, 4 * MINUTE, 15 * MINUTE]))
+        if number % 16 == 15:
+            fleet.restart_exporter()
         if living and generator.random() < 0.55:
             fleet.kill(living.pop(generator.randrange(len(living))))
         else:
