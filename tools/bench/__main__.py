@@ -13,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
-from itertools import product
 from pathlib import Path
 from statistics import median
 
@@ -128,13 +127,14 @@ def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
         f"{size:,} clients with telemetry": [*exported, *rule_series.make_telemetry(exported, prefixes)],
     }
     table: dict[str, Sequence[Figures]] = {}
-    for (name, scraped), (suffix, rules) in product(fleets.items(), rule_sets.items()):
-        with rule_cost.running() as prometheus:
-            rule_cost.fill(prometheus, scraped, rules)
-            reference_seconds = rule_cost.measure_reference(prometheus)
-            rule_cost.start_evaluating(prometheus, rules)
-            measure = partial(rule_cost.measure_evaluations, prometheus, reference_seconds)
-            table |= repeat({name + suffix: measure}, repeats)
+    for name, scraped in fleets.items():
+        with ExitStack() as stack:
+            measurements = {}
+            for suffix, rules in rule_sets.items():
+                prometheus = stack.enter_context(rule_cost.running())
+                rule_cost.fill(prometheus, scraped, rules)
+                measurements[name + suffix] = partial(rule_cost.measure, prometheus, rules)
+            table |= repeat(measurements, repeats)
     return table
 
 

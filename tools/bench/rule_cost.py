@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import signal
 import socket
 import subprocess
 import time
@@ -25,10 +24,10 @@ from tools.rules import Rule
 HISTORY_SECONDS = 3600 - 15
 """The age of the oldest samples. Prometheus refuses a sample that is an hour older than its newest one."""
 
-FUTURE_SECONDS = 900
+FUTURE_SECONDS = 1800
 """How far ahead the samples are written, so that Prometheus does nothing but evaluate rules while it is measured."""
 
-EVALUATIONS = 3
+EVALUATIONS = 6
 """The evaluations of one measurement. A single one would include a garbage collection only by chance."""
 
 REFERENCE = "count(last_over_time(nomad_agent_live[3m]))"
@@ -93,6 +92,7 @@ def running() -> Iterator[Prometheus]:
             "--config.file=prometheus.yml",
             "--storage.tsdb.path=data",
             f"--web.listen-address={address}",
+            "--web.enable-lifecycle",
             "--web.enable-remote-write-receiver",
             "--log.level=error",
         ]
@@ -139,11 +139,19 @@ def measure_reference(prometheus: Prometheus) -> float:
     return (cpu_seconds(prometheus.process.pid) - before) / REFERENCE_QUERIES
 
 
-def start_evaluating(prometheus: Prometheus, rules: Sequence[Rule]) -> None:
-    """Load the rules as one group, so that each evaluation of all of them has a beginning and an end."""
-    group = {"name": "all", "rules": [*rules, _LAST_RULE]}
-    (prometheus.folder / "all.rules.yml").write_text(json.dumps({"groups": [group]}))
-    prometheus.process.send_signal(signal.SIGHUP)
+def measure(prometheus: Prometheus, rules: Sequence[Rule]) -> Figures:
+    """Return the cost of one evaluation of the rules. Prometheus evaluates no rules before and after."""
+    reference_seconds = measure_reference(prometheus)
+    # In one group, each evaluation of all rules has a beginning and an end.
+    _load_groups(prometheus, [{"name": "all", "rules": [*rules, _LAST_RULE]}])
+    figures = measure_evaluations(prometheus, reference_seconds)
+    _load_groups(prometheus, [])
+    return figures
+
+
+def _load_groups(prometheus: Prometheus, groups: Sequence[object]) -> None:
+    (prometheus.folder / "all.rules.yml").write_text(json.dumps({"groups": groups}))
+    requests.post(f"{prometheus.url}/-/reload", timeout=MAX_READY_SECONDS).raise_for_status()
 
 
 def measure_evaluations(prometheus: Prometheus, reference_seconds: float) -> Figures:
