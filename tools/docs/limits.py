@@ -23,6 +23,7 @@ from nomad_exporter.regions.jobs.endpoints.fields import NAME_LIMIT
 from nomad_exporter.regions.jobs.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.regions.nodes import source as nodes
 from nomad_exporter.regions.nodes.decoding import DRIVERS_LIMIT
+from nomad_exporter.regions.nodes.history import HISTORIES_LIMIT
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
 from nomad_exporter.verdicts.jobs import cron, cron_dialect
@@ -78,6 +79,11 @@ LIMITS = (
     Limit("gossip members of one agent", str(members.MEMBERS_LIMIT), f"{_OMITTED}; alive members come first"),
     Limit("regions of these members", str(members.REGIONS_LIMIT), f"`nomad_agent_members` has no others; {_OMITTED}"),
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
+    Limit(
+        "nodes of a region whose [events are read after a start](nodes.md#after-a-restart-of-the-exporter)",
+        f"{HISTORIES_LIMIT:,}",
+        "the nodes that changed longest ago are left out",
+    ),
     Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
     Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
     Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
