@@ -378,14 +378,14 @@ groups:
             and on (nomad_cluster, nomad_region, agent) max_over_time(up{agent!=""}[3m]) == 1
           )
 
-      # An agent that is down has its own alert. nomad_agent_up has no region, so nomad_agent_info provides it.
+      # An agent that is down has its own alert. Failed polls have no region, so nomad_agent_info provides it.
       - alert: NomadTelemetryMissing
         expr: |
           count by (nomad_cluster, nomad_region) (
             max by (nomad_cluster, nomad_region, agent) (up{agent!=""}) == 0
             and on (nomad_cluster, nomad_region, agent) (
               last_over_time(nomad_agent_info[3m])
-              and on (job, instance, nomad_cluster, agent) min_over_time(nomad_agent_up[3m]) == 1
+              unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="self"}[3m])
             )
           )
         for: 10m
@@ -457,7 +457,8 @@ groups:
               and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_memory_available[3m])
               and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_disk_used_percent[3m])
             )
-            and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
+            unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role!~".*client"}[3m])
+            and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_clients[3m])
           )
         for: 15m
         labels:

@@ -8,6 +8,7 @@
 #
 # Thresholds, in addition to the `for` of each alert:
 #   [3m]       How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
+#   [1h] [15m] nomad:agent_info:instance: how long an exporter may be away until a dead server or client loses its region.
 #   45s, 75s   NomadQuorumLost: how long ago an exporter must have last seen a quorum. The rule explains both.
 #   0.5, 0.1   NomadClientsNotReady: the share of the clients above which the alert is critical, or a warning.
 #              At least 2 clients must be affected.
@@ -29,7 +30,7 @@
 # - `agent` is unique only within one exporter and cluster. Join the series of one exporter on job, instance,
 #   nomad_cluster and agent. Match agents of different scrape jobs by nomad_cluster, nomad_region and member.
 # - Most of the evaluation time goes into selectors that match a series of every client. Select servers with
-#   role!="client", and build on the recorded series that hold only the faults.
+#   role!="client", and build on series that exist only during a fault.
 # - The rules of a group are evaluated in order, but the result of another group can be one interval old.
 # - Mimir accepts at most 20 rules in a group by default.
 groups:
@@ -47,33 +48,42 @@ groups:
       # The agents of each exporter, with region, member and role. topk keeps one series while these labels change,
       # because a second series would make every join with this result fail.
       # An agent without these labels gets those that were recorded before. It never gets them from the exporter on
-      # another node, whose agent may only have the same name.
+      # another node, whose agent may only have the same name. The range for clients is short, because they are many.
       - record: nomad:agent_info:instance
         expr: |
           topk by (job, instance, nomad_cluster, agent) (
             1, group by (job, instance, nomad_cluster, nomad_region, agent, member, role) (last_over_time(nomad_agent_info[3m]))
           )
-          or on (job, instance, nomad_cluster, agent)
+          or on (job, instance, nomad_cluster, agent) (
             nomad:agent_without_info:instance
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role)
               topk by (job, instance, nomad_cluster, agent) (
                 1, last_over_time(nomad:agent_info:view{exporter!="", nomad_region!=""}[1h])
               )
-          or on (job, instance, nomad_cluster, agent)
-            nomad:agent_without_info:instance
-            * on (job, nomad_cluster, agent) group_left (nomad_region, member, role)
-              topk by (job, nomad_cluster, agent) (
-                1,
-                last_over_time(nomad:agent_info:instance{nomad_region!=""}[1h])
-                and on (job, nomad_cluster, agent) nomad:agent_without_info:instance
-                unless on (job, instance) nomad:exporter_info:view{exporter!=""}
-              )
-          or on (job, instance, nomad_cluster, agent) nomad:agent_without_info:instance
+            or on (job, instance, nomad_cluster, agent)
+              nomad:agent_without_info:instance
+              * on (job, nomad_cluster, agent) group_left (nomad_region, member, role)
+                topk by (job, nomad_cluster, agent) (
+                  1,
+                  (
+                    last_over_time(nomad:agent_info:instance{nomad_region!="", role!="client"}[1h])
+                    or last_over_time(nomad:agent_info:instance{nomad_region!="", role="client"}[15m])
+                  )
+                  and on (job, nomad_cluster, agent) nomad:agent_without_info:instance
+                  unless on (job, instance) nomad:exporter_info:view{exporter!=""}
+                )
+            or on (job, instance, nomad_cluster, agent) nomad:agent_without_info:instance
+          )
+
+      # How many agents each exporter monitors in each region.
+      - record: nomad:region_agents:count
+        expr: |
+          count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_info:instance)
 
       # How many agents each exporter monitors in each cluster.
       - record: nomad:exporter_agents:count
         expr: |
-          count by (job, instance, nomad_cluster) (nomad:agent_info:instance)
+          sum by (job, instance, nomad_cluster) (nomad:region_agents:count)
 
       # The exporters. An exporter that monitors only one agent, as on each node, has its instance in the label
       # `exporter`. That label keeps the agents of such exporters apart, even if they have the same name.
@@ -133,8 +143,8 @@ groups:
           nomad:node_down:info and on (job, nomad_cluster, nomad_region, agent) nomad:node_status_down:info
           or on (job, nomad_cluster, nomad_region, agent)
             0 * group by (job, nomad_cluster, nomad_region, agent, member) (last_over_time(nomad_node_name_info[3m]))
-          or on (job, nomad_cluster, nomad_region, agent) 0 * label_replace(
-            group by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status="down"}[3m])),
+          or on (job, nomad_cluster, nomad_region, agent) label_replace(
+            min by (job, nomad_cluster, nomad_region, agent) (last_over_time(nomad_node_status{status="down"}[3m])),
             "member", "$1", "agent", "(.+)"
           )
 
@@ -569,13 +579,16 @@ groups:
           or on (job, nomad_cluster, nomad_region, agent)
             nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
 
+      # Whether each client is ready, in the regions whose list of nodes is not known.
+      - record: nomad:unlisted_client_ready:best
+        expr: |
+          nomad:client_ready:best unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+
       # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
       - record: nomad:client_not_ready:info
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, member) (nomad:node_missing:info)
-          or (nomad:client_ready:best == 0) + 1
-            unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
-            unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
+          or (nomad:unlisted_client_ready:best == 0) + 1 unless on (nomad_cluster, nomad_region, member) nomad:node_down:info
 
       # Clients that may have allocations: those that are not ready, plus the running nodes, whether eligible or not.
       # Without a list of nodes, the ready clients take the place of the running nodes.
@@ -586,7 +599,7 @@ groups:
             or max by (job, nomad_cluster, nomad_region) (
               sum without (status, eligible) (last_over_time(nomad_cluster_nodes{status=~"ready|initializing"}[3m]))
             )
-            or count by (job, nomad_cluster, nomad_region) (nomad:client_ready:best == 1)
+            or count by (job, nomad_cluster, nomad_region) (nomad:unlisted_client_ready:best == 1)
           )
 
       - record: nomad:cluster_clients_not_ready:count
@@ -594,10 +607,14 @@ groups:
           count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
           or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
 
-      # The task drivers that a running node has detected, and reports as unhealthy.
+      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
+      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
       - record: nomad:node_driver_unhealthy:info
         expr: |
-          (max by (job, nomad_cluster, nomad_region, agent, driver) (last_over_time(nomad_node_driver_healthy[3m])) == 0) + 1
+          group by (job, nomad_cluster, nomad_region, agent, driver) (
+            nomad_node_driver_failing
+            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+          )
 
       # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
       - alert: NomadClientsNotReady
@@ -861,27 +878,6 @@ groups:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
 
-      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
-      - alert: NomadAclOff
-        expr: |
-          min by (job, nomad_cluster, nomad_region, agent, member) (
-            last_over_time(nomad_agent_acl_enabled[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          ) == 0
-          and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
-            ACLs disabled, although another agent of the cluster has them enabled.
-          description: >-
-            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
-            Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
-
   - name: nomad-exporter
     rules:
       # How many agents of each exporter were reported as stalled in every scrape of the last 3 minutes.
@@ -893,11 +889,6 @@ groups:
             )
             >= on (job, instance) group_left () sum by (job, instance) (count_over_time(nomad_exporter_build_info[3m]))
           )
-
-      # The agents of each exporter that had a failed poll in the last 5 minutes.
-      - record: nomad:agent_poll_failed:view
-        expr: |
-          nomad:agent_info:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
 
       # The rule remembers the scrape jobs of the last day. With absent(), the alert would have no labels, and one
       # scrape job would hide the loss of another.
@@ -985,63 +976,6 @@ groups:
             First look: `curl -s localhost:9441/health/quorum` on the machine of each exporter.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExportersDisagree'
 
-      # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
-      - alert: NomadPollFailing
-        expr: |
-          count by (job, nomad_cluster, nomad_region, reason) (
-            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter, reason) (
-              (
-                sum by (job, instance, nomad_cluster, agent, source, reason) (
-                  count_over_time(nomad_exporter_poll_failing[5m])
-                )
-                > on (job, instance) group_left ()
-                0.9 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
-              )
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
-            )
-            unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
-          )
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fail with the reason {{ $labels.reason }}.
-          description: >-
-            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
-            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
-
-      # The newest answer of any agent is more than 20 seconds older than the scrape that reports it.
-      # This alert does not wait, because the verdicts expire --poll.max-age after the last answer.
-      - alert: NomadAllPollsFailing
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (
-            max by (job, instance) (timestamp(nomad_exporter_build_info))
-            - on (job, instance) group_right () max by (job, instance, nomad_cluster, nomad_region) (
-              nomad_exporter_poll_last_success_timestamp_seconds{source="health"}
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_info:view
-            )
-          ) > 20
-          and on (job, nomad_cluster, nomad_region) (
-            nomad:agent_poll_failed:view
-            and on (job, instance, nomad_cluster, agent)
-              nomad_exporter_poll_failing{source="health", reason=~"certificate_expired|credentials|dns|internal|proxy|tls|unauthorized"}
-          )
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: >-
-            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
-            state of Nomad is unknown. Polls fail because of TLS, credentials, DNS, a proxy or an internal error.
-          description: >-
-            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
-            them. Do not restart Nomad. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
-
       # At its next start, the exporter would fail, or would accept an emptied file.
       - alert: NomadExporterReloadFailed
         expr: |
@@ -1123,31 +1057,134 @@ groups:
             First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentsRefused'
 
-  - name: nomad-credentials
+  # Failed polls, and the certificates, tokens and ACLs that control the access to agents.
+  - name: nomad-access
     rules:
+      # A cluster without ACLs is a choice, but a single agent without them is a mistake.
+      - record: nomad:agent_acl_off:instance
+        expr: |
+          last_over_time(nomad_agent_acl_enabled[3m]) == 0
+          and on (job, nomad_cluster) last_over_time(nomad_agent_acl_enabled[3m]) == 1
+
       # The seconds that are left of each certificate and token that expires soon, or has expired. A week leaves time for a
       # renewal by hand. For a token, the limit is also a share of its validity, because a workload identity lives for
       # only an hour.
+      - record: nomad:credential_expiring:instance
+        expr: |
+          label_replace(
+            last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+            "credential", "agent_certificate", "", ""
+          )
+          or label_replace(
+            last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
+            "credential", "client_certificate", "", ""
+          )
+          or label_replace(
+            last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
+            < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800),
+            "credential", "token", "", ""
+          )
+
+      # The agents that any alert of this group can be about. The rules below then need not read the series of all agents.
+      - record: nomad:agent_access_fault:view
+        expr: |
+          nomad:agent_info:view and on (job, instance, nomad_cluster, agent) (
+            nomad:agent_acl_off:instance or nomad:credential_expiring:instance or last_over_time(nomad_exporter_poll_failing[5m])
+          )
+
+      # The agents of each exporter that had a failed poll in the last 5 minutes.
+      - record: nomad:agent_poll_failed:view
+        expr: |
+          nomad:agent_access_fault:view and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing[5m])
+
+      # Each expiring credential once, however many exporters report it.
       - record: nomad:credential_expiring:seconds
         expr: |
           min by (job, nomad_cluster, nomad_region, agent, member, credential) (
-            (
-              label_replace(
-                last_over_time(nomad_agent_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
-                "credential", "agent_certificate", "", ""
-              )
-              or label_replace(
-                last_over_time(nomad_exporter_client_certificate_expiry_timestamp_seconds[3m]) - time() < 604800,
-                "credential", "client_certificate", "", ""
-              )
-              or label_replace(
-                last_over_time(nomad_exporter_token_expiry_timestamp_seconds[3m]) - time()
-                < clamp_max(0.2 * last_over_time(nomad_exporter_token_validity_seconds[3m]), 604800),
-                "credential", "token", "", ""
-              )
-            )
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            nomad:credential_expiring:instance
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
           )
+
+      # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
+      - alert: NomadPollFailing
+        expr: |
+          count by (job, nomad_cluster, nomad_region, reason) (
+            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter, reason) (
+              (
+                sum by (job, instance, nomad_cluster, agent, source, reason) (
+                  count_over_time(nomad_exporter_poll_failing[5m])
+                )
+                > on (job, instance) group_left ()
+                0.9 * sum by (job, instance) (count_over_time(nomad_exporter_build_info[5m]))
+              )
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_poll_failed:view
+            )
+            unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fail with the reason {{ $labels.reason }}.
+          description: >-
+            The exporter lacks some of the data that it needs, and has no evidence that these agents are dead. Do not restart
+            them for this alert. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPollFailing'
+
+      # The newest answer of the agents with failed polls is more than 20 seconds older than the scrape that reports it.
+      # The `unless` stops the alert if an exporter that is being scraped has further agents in the region.
+      # This alert does not wait, because the verdicts expire --poll.max-age after the last answer.
+      - alert: NomadAllPollsFailing
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (
+            max by (job, instance) (timestamp(nomad_exporter_build_info))
+            - on (job, instance) group_right () max by (job, instance, nomad_cluster, nomad_region) (
+              nomad_exporter_poll_last_success_timestamp_seconds{source="health"}
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region) nomad:agent_poll_failed:view
+            )
+          ) > 20
+          and on (job, nomad_cluster, nomad_region) (
+            nomad:agent_poll_failed:view
+            and on (job, instance, nomad_cluster, agent)
+              nomad_exporter_poll_failing{source="health", reason=~"certificate_expired|credentials|dns|internal|proxy|tls|unauthorized"}
+          )
+          unless on (job, nomad_cluster, nomad_region) (
+            nomad:region_agents:count and on (job, instance) nomad_exporter_build_info
+            unless nomad:region_agents:count <= count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_poll_failed:view)
+          )
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
+            state of Nomad is unknown. Polls fail because of TLS, credentials, DNS, a proxy or an internal error.
+          description: >-
+            The exporter will soon report all agents as not ready, and a load balancer that asks the exporter will stop using
+            them. Do not restart Nomad. First look: `curl -s localhost:9441/` on the exporter's machine, which names the remedy.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllPollsFailing'
+
+      - alert: NomadAclOff
+        expr: |
+          min by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_acl_off:instance
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
+            ACLs disabled, although another agent of the cluster has them enabled.
+          description: >-
+            The agent may accept requests without a token. Set `enabled = true` in its block `acl`, which needs a restart.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAclOff'
 
       - alert: NomadCertificateExpiring
         expr: |

@@ -195,6 +195,15 @@ STORIES = [
         {14: {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 17: {MOST_CLIENTS: 1}, 18: {}},
     ),
     always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
+    RuleTest(
+        "driver that recovers after nine minutes raises nothing",
+        over_time(
+            (START, EXPORTER.sees(Client("c1"))),
+            (9, EXPORTER.sees(Client("c1", drivers=NO_DOCKER))),
+            (10, EXPORTER.sees(Client("c1", drivers={"docker": True}))),
+        ),
+        during(START, 22, {}),
+    ),
     always_somebody_else("drivers that start late on one client after the other raise nothing", drivers=NO_DOCKER),
     RuleTest(
         "client that is replaced within ten minutes raises nothing",

@@ -27,6 +27,7 @@ from tests.support.rule_tests import (
     changed,
     cluster,
     ended,
+    firing_alerts,
     interrupted,
     labelled,
 )
@@ -224,6 +225,12 @@ SCRAPES_FAIL = changed(ended(healthy(), START, "^(?!up)"), flat("^up", 0))
 
 QUORUM_LOST, NOT_LIVE = (CASES_BY_NAME[name] for name in ("NomadQuorumLost critical", "NomadAgentNotLive warning"))
 STALLED = CASES_BY_NAME["NomadExporterStalled critical"]
+ALL_POLLS = CASES_BY_NAME["NomadAllPollsFailing critical"]
+
+ONE_AGENT_REJECTS = (flat("last_success.*agent=.c1", 60 * START), flat("poll_failing.*agent=.c1.*health", 1))
+C1_IS_ALONE_IN_A_REGION = {
+    key.replace('"global"', '"us"') if 'agent="c1"' in key else key: values for key, values in healthy().items()
+}
 
 WHOLE = [
     RuleTest("healthy cluster raises nothing", healthy(), {2: {}, 5: {}, 40: {}}),
@@ -279,6 +286,21 @@ WHOLE = [
         {STALLED.fires: {(STALLED.alert, WARNING): 1}},
     ),
     RuleTest(
+        "one agent that rejects its polls is only a warning",
+        changed(healthy(), *ONE_AGENT_REJECTS),
+        {ALL_POLLS.fires: {}, 20: {("NomadPollFailing", WARNING): 1}},
+    ),
+    RuleTest(
+        "region that rejects all polls is critical although another region answers",
+        changed(C1_IS_ALONE_IN_A_REGION, *ONE_AGENT_REJECTS),
+        {ALL_POLLS.fires: ALL_POLLS.firing},
+    ),
+    RuleTest(
+        "all polls of a new exporter fail while its predecessor is still remembered",
+        ended(healthy(SECOND), START) | incident(ALL_POLLS),
+        {START + 1: ALL_POLLS.firing},
+    ),
+    RuleTest(
         "client whose name becomes known stops no rule",
         incident(NOT_LIVE) | name_becomes_known(),
         {NOT_LIVE.fires: NOT_LIVE.firing},
@@ -319,6 +341,18 @@ pytestmark = pytest.mark.timeout(600)
 @pytest.mark.parametrize("name", TESTS)
 def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
     assert complaints.get(name, []) == []
+
+
+@pytest.mark.parametrize(("agent", "minutes_away"), [("s3", 55), ("c1", 12)])
+def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(tmp_path, agent, minutes_away):
+    back = START + minutes_away
+    before = ended(healthy(), START)
+    dead = (flat(f"nomad_agent_info.*agent=.{agent}", None), (f"nomad_agent_live.*agent=.{agent}", [(0, 120)]))
+    after = begun(changed(healthy(SECOND), *dead, start=0), back)
+
+    alerts = firing_alerts(before | after, ["NomadAgentNotLive", "NomadClientsUnreachable"], back + 20, tmp_path)
+
+    assert [labels["nomad_region"] for labels, _ in alerts] == ["global"]
 
 
 # The files.

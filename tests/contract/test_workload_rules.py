@@ -182,6 +182,12 @@ def situations(name, series, fires, firing):
 
 
 NOT_SCRAPED = changed(ended(CALM, START, "^nomad_client"), ("^up.*c1", steps(0)))
+C1_IS_DOWN = changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))) | {
+    'nomad_exporter_poll_failing{job="nomad",instance="e1",nomad_cluster="prod",agent="c1",source="self"}': [
+        (None, START),
+        (1, LONG),
+    ]
+}
 
 LAST_RECORD = {
     'nomad:job_allocations:count{nomad_cluster="prod",nomad_region="global",nomad_namespace="default",'
@@ -232,9 +238,8 @@ HARMLESS = {
     "old summary of a former leader": CALM | lasting("workloads-no-leader/candidate", "s0"),
     "old series of a node": changed(CALM, ("available.*initializing", steps(1)), ("percent.*initializing", steps(99))),
     "mounted image": CALM | renamed(changed(only(CALM, "used_percent"), ("", steps(100))), "vda", "loop0"),
-    "agent that is down": changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
-    "agent that is down, while one of that name runs in another region": in_west(CALM)
-    | changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))),
+    "agent that is down": C1_IS_DOWN,
+    "agent that is down, while one of that name runs in another region": in_west(CALM) | C1_IS_DOWN,
     "cluster without telemetry": EXPORTER,
     "cluster without jobs": changed(without(CALM, "job_summary"), ("job_status", steps(0)), start=0),
     "cluster without clients": changed(without(CALM, '"c1"'), ("heartbeat_active|_clients", steps(0)), start=0),

@@ -93,6 +93,8 @@ class Exporter:
             yield f'nomad_node_condition{{{labels},condition="{client.condition}",{place}}}', 1
         for driver, is_healthy in client.drivers.items():
             yield f'nomad_node_driver_healthy{{{labels},driver="{driver}"}}', int(is_healthy)
+            if not is_healthy:
+                yield f'nomad_node_driver_failing{{{labels},driver="{driver}"}}', 1
 
     def _counts(self, clients: Sequence[Client]) -> Iterator[tuple[str, int]]:
         counts = Counter((client.status, client.is_eligible) for client in clients)

@@ -149,7 +149,7 @@ CASES = [
         [("nomad_cluster_nodes.*true", [(1, 200)]), ("nomad_cluster_nodes.*false", [(3, 200)])],
     ),
     Case("NomadClientsUnreachable", WARNING, [flat("nomad_agent_live.*agent=.c1", 0)], delay=5, has_better_view=True),
-    Case("NomadDriverUnhealthy", WARNING, [flat("driver_healthy.*agent=.c1", 0)], delay=5, has_better_view=True),
+    Case("NomadDriverUnhealthy", WARNING, [flat("driver_healthy.*agent=.c1", 0), flat("driver_failing", 1)], delay=5),
     Case("NomadAgentNotLive", WARNING, [flat("nomad_agent_live.*agent=.s3", 0)], has_better_view=True),
     Case("NomadLeaderContactLost", WARNING, not_ready("s2", "leader_contact_lost"), has_better_view=True),
     Case("NomadApplyLag", WARNING, not_ready("s2", "raft_apply_lag"), has_better_view=True),
@@ -197,6 +197,8 @@ CASES = [
     Case("NomadExporterReloadFailed", WARNING, [flat("last_reload_successful", 0)], is_about_exporter=True),
 ]
 
+_AGENTS = ("s1", "s2", "s3", "c1", "c2", "c3", "c4")
+
 ABSENT_AT_FIRST = (
     *(f'nomad_node_condition{{ABOUT,nomad_region="global",agent="c{number}",condition="lost"}}' for number in "123"),
     'nomad_node_condition{ABOUT,nomad_region="global",agent="c1",condition="disconnected"}',
@@ -210,11 +212,12 @@ ABSENT_AT_FIRST = (
     'nomad_agent_verdict_reason{ABOUT,agent="s2",verdict="ready",reason="raft_apply_lag"}',
     *(
         f'nomad_agent_verdict_reason{{ABOUT,agent="{agent}",verdict="live",reason="exporter_stalled"}}'
-        for agent in ("s1", "s2", "s3", "c1", "c2", "c3", "c4")
+        for agent in _AGENTS
     ),
     'nomad_exporter_poll_failing{ABOUT,agent="s2",source="self",reason="unauthorized"}',
     'nomad_exporter_poll_failing{ABOUT,agent="c1",source="self",reason="unauthorized"}',
-    'nomad_exporter_poll_failing{ABOUT,agent="c1",source="health",reason="proxy"}',
+    *(f'nomad_exporter_poll_failing{{ABOUT,agent="{agent}",source="health",reason="proxy"}}' for agent in _AGENTS),
+    'nomad_node_driver_failing{ABOUT,nomad_region="global",agent="c1",driver="docker"}',
 )
 """Series that only appear during an incident."""
 

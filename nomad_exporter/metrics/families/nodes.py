@@ -60,6 +60,10 @@ def _driver_health(judged: JudgedNode) -> Samples:
     return [((driver.name,), int(driver.is_healthy)) for driver in judged.drivers]
 
 
+def _failing_drivers(judged: JudgedNode) -> Samples:
+    return [((driver.name,), 1) for driver in judged.unhealthy_drivers]
+
+
 def _identity(judged: JudgedNode) -> tuple[str, ...]:
     """Return all label values of a node that Nomad's users can choose."""
     node = judged.node
@@ -98,6 +102,13 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Whether a detected task driver is healthy; absent while the node is down or disconnected.",
         "Drivers",
         _driver_health,
+        ("driver",),
+    ),
+    _of_node(
+        "driver_failing",
+        "Present while a detected task driver is unhealthy, so that alerts need not read the healthy ones; always 1.",
+        "Drivers",
+        _failing_drivers,
         ("driver",),
     ),
     _of_node(

@@ -77,3 +77,6 @@ def test_drivers_are_exported_only_for_nodes_that_send_heartbeats():
         'nomad_node_driver_healthy{agent="c1",driver="docker"} 0',
         'nomad_node_driver_healthy{agent="c1",driver="exec"} 1',
     ]
+    assert lines(page_with(Nodes((ready, down))), "nomad_node_driver_failing") == [
+        'nomad_node_driver_failing{agent="c1",driver="docker"} 1'
+    ]
