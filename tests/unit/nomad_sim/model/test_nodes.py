@@ -6,8 +6,10 @@ from dataclasses import replace
 
 from nomad_sim.model.nodes import (
     DOWN,
+    MAX_EVENTS,
     READY,
     Drain,
+    Event,
     Node,
     expired,
     finish_drain,
@@ -30,7 +32,7 @@ KNOWN = {"id-c1": Node(C1, READY, create_index=7, modify_index=7, last_heartbeat
 def test_new_client_is_registered_at_the_index() -> None:
     assert record_heartbeat(KNOWN, C2, 9, 103.0, 15.0) == {
         **KNOWN,
-        "id-c2": Node(C2, READY, 9, 9, 103.0, 15.0, fingerprinted=103.0),
+        "id-c2": Node(C2, READY, 9, 9, 103.0, 15.0, fingerprinted=103.0, events=(Event("Node registered", 103.0),)),
     }
 
 
@@ -43,8 +45,19 @@ def test_heartbeat_updates_time_and_ttl_but_no_index() -> None:
 def test_heartbeat_makes_down_node_ready_at_the_index() -> None:
     down = mark_silent(KNOWN, ("id-c1",), 8, 123.0, TIMING)
 
+    events = (Event("Node heartbeat missed", 123.0, 8), Event("Node re-registered", 130.0, 9))
+
     assert down["id-c1"].status == DOWN
-    assert record_heartbeat(down, C1, 9, 103.0, 15.0) == {"id-c1": Node(C1, READY, 7, 9, 103.0, 15.0)}
+    assert record_heartbeat(down, C1, 9, 130.0, 15.0) == {"id-c1": Node(C1, READY, 7, 9, 130.0, 15.0, events=events)}
+
+
+def test_only_the_newest_events_are_kept() -> None:
+    nodes = KNOWN
+    for index in range(10, 40, 2):
+        nodes = mark_silent(nodes, ("id-c1",), index, 123.0, TIMING)
+        nodes = record_heartbeat(nodes, C1, index + 1, 130.0, 15.0)
+
+    assert [event.index for event in nodes["id-c1"].events] == list(range(40 - MAX_EVENTS, 40))
 
 
 def test_client_with_changed_setup_is_updated_at_the_index() -> None:
@@ -79,7 +92,14 @@ def test_only_the_named_node_is_marked_down_at_the_index() -> None:
 
     assert mark_silent(both, ("id-c1",), 10, 123.0, TIMING) == {
         **both,
-        "id-c1": replace(both["id-c1"], status=DOWN, modify_index=10, last_missed=123.0),
+        "id-c1": replace(
+            both["id-c1"],
+            status=DOWN,
+            modify_index=10,
+            last_missed=123.0,
+            first_missed_index=10,
+            events=(Event("Node heartbeat missed", 123.0, 10),),
+        ),
     }
 
 
