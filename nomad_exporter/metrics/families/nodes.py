@@ -106,7 +106,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     ),
     _of_node(
         "driver_failing",
-        "Present while a detected task driver is unhealthy, so that alerts need not read the healthy ones; always 1.",
+        "Present only while a detected task driver is unhealthy; always 1.",
         "Drivers",
         _failing_drivers,
         ("driver",),
