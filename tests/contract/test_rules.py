@@ -136,7 +136,7 @@ UNKNOWN = changed(
     flat("nomad_cluster_voters.*unknown", 3),
     flat("nomad_cluster_servers.*state=.ready", 0),
     flat("nomad_cluster_servers.*not_ready", 3),
-    flat("poll_failing.*s2", 1),
+    flat("poll_failing.*s2.*unauthorized", 1),
 )
 
 RESTARTED_IN_TOTAL_LOSS = changed(
