@@ -457,8 +457,7 @@ groups:
               and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_memory_available[3m])
               and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_client_host_disk_used_percent[3m])
             )
-            unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role!~".*client"}[3m])
-            and on (nomad_cluster, nomad_region) last_over_time(nomad_cluster_clients[3m])
+            and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
           )
         for: 15m
         labels:
