@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.discovery.retention import LOST_SECONDS
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -51,7 +52,8 @@ class _Advice(NamedTuple):
 
 
 _RETIRED_REMEDY = (
-    "The client needs no repair. The exporter stops polling it 15 minutes after the servers list it as down."
+    "The client needs no repair. "
+    f"The exporter stops polling it {LOST_SECONDS / 60:g} minutes after the servers list it as down."
 )
 
 _ADVICE: Mapping[Silence, _Advice] = {
