@@ -12,6 +12,8 @@
 #   [1h]        NomadTaskOutOfMemory: how long a kill counts. By default, Nomad delays a replacement for up to an hour.
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
+#
+# In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
   # The order matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they recorded
   # at the evaluation before. That needs Prometheus' own rule engine: see README.md for the alerts that work on vmalert.
@@ -170,8 +172,10 @@ groups:
             CPU is lacking: they need {{ . | first | value | printf "%.0f" }} MHz. {{ end -}}
             {{ with printf "max(nomad_nomad_blocked_evals_job_memory%s) > 0" $job | query -}}
             Memory is lacking: they need {{ . | first | value | printf "%.0f" }} MiB. {{ end -}}
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            under Placement Failure. If there is none, Nomad's count may be wrong: run `nomad system reconcile summaries`.
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            under Placement Failure. If there is none, Nomad's count may be wrong: run
+            `nomad system reconcile summaries -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsQueued'
 
       # An allocation is also pending between two restarts of its task, which has its own alert.
@@ -188,9 +192,10 @@ groups:
             has allocations that are placed and do not start: {{ $value }}.
           description: >-
             A task may wait for a template, an image, a volume or its next restart.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events of a pending allocation. If there is none, Nomad's count is wrong: run
-            `nomad system reconcile summaries`.
+            `nomad system reconcile summaries -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
@@ -208,7 +213,8 @@ groups:
             has not recovered from failed allocations: {{ $value }} in the last day.
           description: >-
             Telemetry does not tell how many allocations should run, or whether Nomad will replace the failed ones.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events of a failed allocation.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsFailing'
 
@@ -225,8 +231,9 @@ groups:
             lost allocations with their client: {{ $value }} in 15 minutes.
           description: >-
             If the client is only cut off, they may still run there, beside any replacements.
-            First look: `nomad node status`, then
-            `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`, then
+            `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsLost'
 
       # A replaced allocation stays unknown, too, and telemetry has no wanted count. So it proves that a replacement is
@@ -250,7 +257,8 @@ groups:
             has allocations on disconnected clients, and not all have a replacement. Unknown allocations: {{ $value }}.
           description: >-
             Nomad does not know whether they still run. If the job must not run twice, start no copy before you know.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             which names their nodes.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsUnknown'
 
@@ -266,10 +274,12 @@ groups:
             {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} restarted {{ $value }} times in an hour.
           description: >-
             Nomad restarts a task on the same client until its allocation fails, and may show the job as running meanwhile.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
             {{- with printf `topk(1, nomad:task_restarting:count{nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q, task_group=%q, task=%q})`
             $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job $labels.task_group $labels.task | query }},
-            then `nomad alloc status -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
+            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskRestarting'
 
       # increase() misses a kill: the counter begins at 1, and Nomad drops it a minute after the last kill. So any sample
@@ -295,12 +305,14 @@ groups:
             Kills so far: at least {{ $value }}.
           description: >-
             The task has reached its memory limit, or its client has run out of memory.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
             {{- with printf `topk(1, max_over_time(nomad_client_allocs_oom_killed{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q, task_group=%q, task=%q}[1h]))`
             $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
             (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[[:punct:]]` `\$0` $labels.nomad_job))
             $labels.task_group $labels.task | query }},
-            then `nomad alloc status -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
+            then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTaskOutOfMemory'
 
       # Nomad calls them ready. Those that it calls waiting are delayed on purpose, and blocked ones wait for a client.
@@ -315,7 +327,7 @@ groups:
             Evaluations of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} wait for a scheduler: {{ $value }}.
           description: >-
             New jobs and replacements may be placed late. A restart of the leader does not shorten the queue.
-            First look: `nomad eval list -namespace '*' -status pending`.
+            First look: `nomad eval list -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -namespace '*' -status pending`.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadEvaluationsWaiting'
 
   - name: nomad-workloads-clients

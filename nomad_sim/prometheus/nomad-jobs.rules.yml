@@ -12,6 +12,8 @@
 #   5m        keep_firing_for: a restart of the exporter, or a task that runs for a moment, resolves nothing.
 #   [10m]     nomad:job_problem:info: how long a restart may take without losing the failure of a periodic job.
 #   [1d]      NomadJobsUnread: how long jobs that were monitored are missed.
+#
+# In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
   # The order matters: a rule reads what the rules above it have just recorded. On vmalert, a rule reads older records,
   # which delays the alerts.
@@ -109,7 +111,8 @@ groups:
             {{- with printf `group by (reason) (nomad_job_placement_failure{%s, reason!="unknown"})` $job | query }}
             (reason:{{ range sortByLabel "reason" . }} {{ .Labels.reason }}{{ end }}){{ end }}.
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then its Placement Failure or the events of its newest allocation.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
 
@@ -137,7 +140,8 @@ groups:
           summary: *allocations
           description: >-
             A task may wait for an image, a template or a volume, or crash at each start.
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events of its newest allocation.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
 
@@ -164,7 +168,8 @@ groups:
         annotations: &degraded
           summary: *allocations
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then its Placement Failure or the events of a failed allocation.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
 
@@ -197,7 +202,8 @@ groups:
             {{- with printf `group by (reason) (nomad_job_placement_failure{%s, reason!="unknown"})` $job | query }}
             (reason:{{ range sortByLabel "reason" . }} {{ .Labels.reason }}{{ end }}){{ end }}.
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             under Placement Failure. For a periodic job, ask for the run that is pending.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
 
@@ -243,7 +249,8 @@ groups:
             {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
             {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
             {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events and the checks of an allocation of that version.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
 
@@ -283,7 +290,8 @@ groups:
             {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
             {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
             {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             under Placement Failure and Latest Deployment.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentStuck'
 
@@ -321,7 +329,8 @@ groups:
             {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
             {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
             {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            If the canaries work: `nomad job promote -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
+            If the canaries work: `nomad job promote -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
 
       # The alert lasts until a run succeeds. The texts format times without toTime, which older versions of vmalert lack.
@@ -346,7 +355,8 @@ groups:
             The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
             {{- else }}No successful run is known.{{ end }}
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the same command for the run that has failed.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobFailed'
 
@@ -383,7 +393,8 @@ groups:
             The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
             {{- else }}No successful run is known.{{ end }}
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             which lists the runs and the next launch.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
 
@@ -412,7 +423,8 @@ groups:
             The batch job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has failed, and Nomad does not try it again.
           description: >-
-            First look: `nomad job status -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
             then the events and the log of a failed allocation.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadBatchJobFailed'
 

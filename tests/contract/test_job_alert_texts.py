@@ -199,12 +199,12 @@ def test_alert_about_a_deployment_has_the_counts_that_were_read(alerts, name, be
 
 
 @pytest.mark.parametrize("name", JOBS)
-def test_command_names_the_job_and_its_namespace(alerts, name):
+def test_command_names_the_job_with_its_region_and_namespace(alerts, name):
     [(_, texts)] = alerts[name]
     command = re.search(r"`(nomad job .*)`", texts["description"])[1]
     verb = "promote" if name == "canary" else "status"
 
-    assert shlex.split(command) == ["nomad", "job", verb, "-namespace", "shop", "--", name]
+    assert shlex.split(command) == ["nomad", "job", verb, "-region", "eu", "-namespace", "shop", "--", name]
     assert re.search(r"-- ('[^']*'|\\')+$", command), "a shell expands nothing in single quotes"
 
 

@@ -305,12 +305,12 @@ TEXTS = {
     "NomadNodeDown": (
         [*WORKING, LOST],
         "Client c1 of prod/global is down, and was not drained.",
-        "First look: `nomad node status -verbose -- 'id-of-c1'`.",
+        "First look: `nomad node status -region 'global' -verbose -- 'id-of-c1'`.",
     ),
     "NomadNodeDisconnected": (
         [*WORKING, Client("it's", "disconnected")],
         "Client it's of prod/global is disconnected. Nomad does not know whether its allocations still run.",
-        r"First look: `nomad node status -verbose -- 'id-of-it'\''s'`.",
+        r"First look: `nomad node status -region 'global' -verbose -- 'id-of-it'\''s'`.",
     ),
     "NomadClientsNotReady": (
         [*clients("i", 2, "ineligible"), *clients("c", 3, "lost"), Client("r", "replaced")],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -355,6 +356,17 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(tmp_path, 
     assert [labels["nomad_region"] for labels, _ in alerts] == ["global"]
 
 
+def test_any_region_stays_text_in_a_command(tmp_path):
+    region = "it's $HOME"
+    case = CASES_BY_NAME["NomadLeaderContactLost warning"]
+    series = {key.replace('"global"', f'"{region}"'): values for key, values in incident(case).items()}
+
+    [(_, texts)] = firing_alerts(series, [case.alert], case.fires, tmp_path)
+
+    command = re.search(r"`(nomad .*)`", texts["description"])[1]
+    assert shlex.split(command) == ["nomad", "operator", "raft", "list-peers", "-region", region]
+
+
 # The files.
 
 
@@ -412,3 +424,13 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
 def test_every_alert_has_its_texts() -> None:
     for alert in load_alerts():
         assert {"summary", "description", "runbook_url"} == alert["annotations"].keys()
+
+
+def test_every_command_about_a_region_names_that_region():
+    about_no_region = ("server members", "server force-leave", "node status -self", "acl token self")
+    quoted_region = r"-region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'"
+
+    for alert in load_alerts():
+        _, *commands = alert["annotations"]["description"].split("`nomad ")
+        for command in commands:
+            assert command.startswith(about_no_region) or quoted_region in command, alert["alert"]

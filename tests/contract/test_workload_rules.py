@@ -363,7 +363,8 @@ def test_alerts_about_a_job_have_a_command_with_its_id_and_namespace(tmp_path):
     assert {labels["alertname"] for labels, _ in alerts} == names
     for labels, texts in alerts:
         command = re.search(r"`(nomad job .*?)`", texts["description"])[1]
-        assert shlex.split(command) == ["nomad", "job", "status", "-namespace", "default", "--", labels["nomad_job"]]
+        options = ["-region", "global", "-namespace", "default"]
+        assert shlex.split(command) == ["nomad", "job", "status", *options, "--", labels["nomad_job"]]
 
 
 def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
@@ -378,7 +379,9 @@ def test_alerts_about_a_task_have_a_command_with_its_worst_allocation(tmp_path):
 
     [restarting, killed] = [texts for _, texts in alerts]
     for texts in (restarting, killed):
-        assert re.search(r", then `nomad alloc status -namespace default worst-[-\w]+`\.$", texts["description"])
+        assert re.search(
+            r", then `nomad alloc status -region 'global' -namespace default worst-[-\w]+`\.$", texts["description"]
+        )
     assert killed["summary"].endswith("Kills so far: at least 9.")
 
 

@@ -33,6 +33,8 @@
 #   role!="client", and build on series that exist only during a fault.
 # - The rules of a group are evaluated in order, but the result of another group can be one interval old.
 # - Mimir accepts at most 20 rules in a group by default.
+#
+# In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
   # Who is monitored, and who does not respond.
   - name: nomad
@@ -350,7 +352,7 @@ groups:
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
             elect a leader when most of them reach each other.
-            First look: `nomad operator raft list-peers -stale=true`.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
 
       # The servers still reach the leader, so they start no election by themselves.
@@ -367,7 +369,9 @@ groups:
             The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
             cannot place or replace allocations.
           description: >-
-            Restart the leader, and no other server. First look: `nomad operator raft list-peers`, which names the leader.
+            Restart the leader, and no other server.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
+            which names the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
 
       # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
@@ -390,7 +394,8 @@ groups:
             of them may place the same Nomad jobs.
           description: >-
             Either two clusters have this name, or the cluster was bootstrapped twice. Stop no server before you know which
-            leader has your Nomad jobs. First look: `nomad operator raft list-peers` on each leader.
+            leader has your Nomad jobs.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
       # All servers see the same election, so the maximum counts it once.
@@ -410,7 +415,8 @@ groups:
             {{ $value | printf "%.0f" }} times in half an hour.
           description: >-
             A server or its network may be too slow for Raft. Restart no server, because that can cause another election.
-            First look: `nomad operator raft list-peers`, then the disk and the CPU of the leader.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
+            then the disk and the CPU of the leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderFlapping'
 
       # Only for clusters of three or more voters. The wait is longer than a restart or a replacement of a server.
@@ -430,7 +436,7 @@ groups:
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Bring the missing server back before you
             restart any other server.
-            First look: `nomad operator raft list-peers`.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoFailureTolerance'
 
       # Autopilot removes a dead server within a minute. After that, all remaining voters are healthy.
@@ -446,7 +452,7 @@ groups:
             bootstrap_expect.
           description: >-
             A server has left, or is waiting as a non-voter. Bring that server back before you restart any other server.
-            First look: `nomad operator raft list-peers`.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVotersMissing'
 
       # Every exporter must see the conflict, because an exporter that sees only some of the servers may be wrong.
@@ -462,7 +468,7 @@ groups:
             voters, so the exporter cannot tell whether a server may stop.
           description: >-
             Two clusters may have this name, or a server may belong to another cluster. Stop no server before that is clear.
-            First look: `nomad operator raft list-peers` on each server.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadConflictingViews'
 
       # One alert for each failed server, however many servers report it. Only servers of the same region that reach a
@@ -541,7 +547,8 @@ groups:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} runs {{ $value }} versions of Nomad.
           description: >-
-            Finish the upgrade, servers before clients. First look: `nomad server members` and `nomad node status -verbose`.
+            Finish the upgrade, servers before clients. First look: `nomad server members` and
+            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVersionSkew'
 
   - name: nomad-nodes
@@ -636,7 +643,7 @@ groups:
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
             these clients share, such as a network or a rack.
-            First look: `nomad node status -verbose`.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
       # The wait is longer than a reboot. A single client raises NomadNodeDown instead.
@@ -670,7 +677,8 @@ groups:
           description: >-
             Start its machine or its agent, or repair its network. This alert does not say whether its allocations were
             replaced. First look:
-            `nomad node status{{ with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
+            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            {{- with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
             -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
 
@@ -694,7 +702,8 @@ groups:
           description: >-
             Restore its connection to port 4647 of the servers, or start its machine. If a Nomad job must not run twice, do
             not start that job elsewhere before you know that the machine is off. First look:
-            `nomad node status{{ with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
+            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            {{- with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
             -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
 
@@ -719,7 +728,7 @@ groups:
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
             before you make them eligible again.
-            First look: `nomad node status`.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
 
       # One alert for all such clients. A client counts only after five minutes, because every client that dies looks
@@ -812,7 +821,7 @@ groups:
             not reach the leader, although another server does.
           description: >-
             Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
-            leader. First look: `nomad operator raft list-peers`.
+            leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
 
       # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
