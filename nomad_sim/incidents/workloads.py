@@ -68,7 +68,7 @@ JOB_DOES_NOT_FIT = Incident(
         ),
         _PURGE,
     ),
-    alerts=("NomadAllocationsQueued",),
+    alerts=("NomadJobDown", "NomadAllocationsQueued"),
 )
 
 TASK_CRASHES = Incident(
