@@ -17,11 +17,12 @@ from tests.support.demo import Demo, running_demo
 from tests.support.profiles import share
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
-from tests.support.waiting import LONG_INTERVAL, eventually
+from tests.support.waiting import LONG_INTERVAL, eventually, eventually_equal
 from tests.system.test_exporter_alerts import EXPORTER_ALERTS
 from tools.rules import load_alerts
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+# The demos take all cores, so tests beside them would miss their timeouts.
+pytestmark = [pytest.mark.alone, pytest.mark.slow, pytest.mark.timeout(900)]
 
 PACE = "5"
 """The pace of the demos; their alerts are a hundred times as fast as in production."""
@@ -194,7 +195,7 @@ def test_broken_job_is_one_notification(
         def sent() -> list[tuple[str, str, str | None]]:
             return [(alert["alertname"], alert["nomad_job"], alert.get("meta_team")) for alert in alertmanager.active()]
 
-        eventually(lambda: sent() == [expected])
+        eventually_equal(sent, [expected])
 
 
 MISLEADING = (

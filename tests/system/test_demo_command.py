@@ -152,6 +152,7 @@ def test_exit_of_exporter_stops_demo() -> None:
 
 
 @pytest.mark.parametrize("version", ["2.0", "1.10", "1.6", "1.2", "0.12"])
+@pytest.mark.alone
 def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
     arguments = (
         "--version",

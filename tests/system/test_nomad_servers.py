@@ -191,6 +191,7 @@ def running_sidecar(demo: Demo, name: str, found: list[Manifest]) -> Iterator[Ex
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("found", "options"), [(PLAIN, ()), (TLS, ("--verify-https-client",))], ids=["plain", "TLS"])
+@pytest.mark.alone
 def test_killed_server_changes_no_probe_of_the_other_pods(found: list[Manifest], options: tuple[str, ...]) -> None:
     readiness = nomad(found)["readinessProbe"]["httpGet"]["path"]
     [liveness] = re.findall(r":9441(\S+)", nomad(WITH_LIVENESS)["livenessProbe"]["exec"]["command"][-1])
