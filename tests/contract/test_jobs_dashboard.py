@@ -2,28 +2,24 @@
 
 from __future__ import annotations
 
-import json
-import re
-import subprocess
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pytest
 
 from nomad_exporter.verdicts.jobs.states import Condition
-from tests.support.dashboards import queries
-from tests.support.real_tools import require_tool
-from tools.dashboards.job_state import CONDITIONS, NOT_MONITORED, RANKS
+from tests.support.dashboards import assert_results, queries
+from tools.dashboards.shared.jobs import CONDITIONS, NOT_MONITORED, RANKS
 
 Series = Mapping[str, int]
 """Values by the name and the labels of their series."""
 
 Expect = Callable[[Series, Mapping[str, Series]], None]
 
-QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.expr for query in queries()}
+QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.rows for query in queries()}
 
 TILES = [f"{CONDITIONS[condition].text} / A" for condition in Condition]
-UNMONITORED = "Regions whose jobs are not monitored / A"
+UNMONITORED = "Regions not monitored / A"
 
 REGION = 'nomad_cluster="prod", nomad_region="global"'
 WEB = f'{REGION}, nomad_namespace="shop", nomad_job="web"'
@@ -35,18 +31,7 @@ def expect(tmp_path: Path) -> Expect:
     """Assert that the queries have these results, by their titles, if Prometheus has these series."""
 
     def check(series: Series, results: Mapping[str, Series]) -> None:
-        cases = [
-            {
-                "expr": re.sub(r"\$[a-z]\w*", ".*", QUERIES[title]),
-                "exp_samples": [{"labels": labels, "value": value} for labels, value in samples.items()],
-            }
-            for title, samples in results.items()
-        ]
-        inputs = [{"series": name, "values": str(value)} for name, value in series.items()]
-        file = tmp_path / "test.yml"
-        file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": cases}]}))
-        ended = subprocess.run([require_tool("promtool"), "test", "rules", file], capture_output=True, text=True)
-        assert ended.returncode == 0, ended.stdout + ended.stderr
+        assert_results(series, {QUERIES[title]: samples for title, samples in results.items()}, tmp_path)
 
     return check
 
@@ -78,8 +63,8 @@ def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
             "Jobs that need attention / B": {f"{{{WEB}}}": 0},
             "Jobs that need attention / C": {f"{{{WEB}}}": 3},
             "Allocations of services / B": {"{}": 3},
-            "Jobs with a problem / A": {"{}": 1},
-            "Jobs with a problem / C": {"{}": 0},
+            "Jobs with a problem / B": {"{}": 1},
+            "Jobs with a problem / D": {"{}": 0},
         },
     )
 
@@ -101,11 +86,12 @@ def test_region_without_a_list_of_jobs_is_shown_as_not_monitored(expect: Expect)
     expect(
         {**CLUSTER_STATE, f"nomad_cluster_jobs_monitored{{{REGION}}}": 0},
         {
-            **{title: {} for title in (*TILES, "Jobs with a problem / A", "Allocations of services / A")},
+            **{title: {} for title in (*TILES, "Jobs with a problem / B", "Allocations of services / A")},
             UNMONITORED: {"{}": 1},
             "Jobs that need attention / A": row,
             "Periodic jobs / A": row,
-            "Deployments / A": {f'{{{REGION}, status="not monitored"}}': 1},
+            "Deployments / A": row,
+            "Jobs with a problem / A": {"{}": 1},
         },
     )
 
@@ -133,5 +119,5 @@ def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Ex
 
     expect(
         {**view("a", "running", "ok", 3), f'nomad_cluster_jobs_capability{{{shop}, capability="read-job"}}': 0},
-        {"Deployments / A": {f'{{{shop}, status="needs read-job"}}': 0}},
+        {"Deployments / A": {f'{{{shop}, status="needs read-job"}}': RANKS[NOT_MONITORED]}},
     )

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from tests.support.prometheus import Prometheus
+from tests.support.real_tools import require_tool
 
 FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
 
@@ -37,6 +39,11 @@ class Query:
 
     def __str__(self) -> str:
         return self.title
+
+    @property
+    def rows(self) -> str:
+        """The query without the series that stands in for an empty table."""
+        return f"({self.expr}) and on (summary) vector(1)"
 
     def name(self, labels: Mapping[str, str]) -> str:
         """Return the name that Grafana shows for a series."""
@@ -71,7 +78,7 @@ def _columns(panel: Json) -> frozenset[str]:
     options = [transformation["options"] for transformation in panel.get("transformations", ())]
     renamed = (name for each in options for name in each.get("renameByName", ()) if not name.startswith("Value"))
     grouped = (each[key] for each in options for key in ("rowField", "columnField") if key in each)
-    return frozenset((*renamed, *grouped))
+    return frozenset((*renamed, *grouped)) - {"summary"}
 
 
 def expand(expr: str, variables: Variables) -> str:
@@ -81,7 +88,7 @@ def expand(expr: str, variables: Variables) -> str:
 
 def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
     """Return the variables as Grafana does if all values are selected; ``fixed`` are values chosen by hand."""
-    selected = {"__rate_interval": "5s", "__range": "5m", **fixed}
+    selected = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", **fixed}
     for variable in board["templating"]["list"]:
         if variable["query"].startswith("label_values(") and variable["name"] not in fixed:
             [(series, label)] = re.findall(r"^label_values\((.+), (\w+)\)$", variable["query"])
@@ -89,3 +96,26 @@ def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
             assert values, f"the variable {label} has no values"
             selected[variable["name"]] = variable.get("allValue") or "|".join(values)
     return selected
+
+
+def assert_results(
+    series: Mapping[str, float | str], results: Mapping[str, Mapping[str, float]], folder: Path, minute: int = 0
+) -> None:
+    """Assert that each expression in ``results`` has these values, by their labels, at ``minute``.
+
+    ``series`` have a value for each minute, in promtool's notation. Every variable selects everything.
+    """
+    times = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m"}
+    cases = [
+        {
+            "expr": expand(re.sub(r"\$[a-z]\w*", ".*", expr), times),
+            "eval_time": f"{minute}m",
+            "exp_samples": [{"labels": labels, "value": value} for labels, value in samples.items()],
+        }
+        for expr, samples in results.items()
+    ]
+    inputs = [{"series": name, "values": str(values)} for name, values in series.items()]
+    file = folder / "test.yml"
+    file.write_text(json.dumps({"tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": cases}]}))
+    ended = subprocess.run([require_tool("promtool"), "test", "rules", file], capture_output=True, text=True)
+    assert ended.returncode == 0, ended.stdout + ended.stderr

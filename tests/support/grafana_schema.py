@@ -71,6 +71,7 @@ class Custom(Strict):
     cell_options: Text = {}
     fill_opacity: float = 0
     line_width: float = 0
+    axis_soft_max: float = 0
     stacking: Text = {}
     thresholds_style: Text = {}
 
@@ -79,6 +80,7 @@ class Defaults(Strict):
     no_value: str
     unit: str = ""
     min: float = 0
+    decimals: int = 0
     color: Color | None = None
     mappings: list[ValueMapping] = []
     thresholds: Thresholds | None = None
@@ -86,7 +88,7 @@ class Defaults(Strict):
 
 
 class Matcher(Strict):
-    id: Literal["byName", "byRegexp"]
+    id: Literal["byName", "byRegexp", "byType"]
     options: str
 
 
@@ -123,6 +125,26 @@ class ColorProperty(Strict, tag_field="id", tag="color"):
     value: Color
 
 
+class WidthProperty(Strict, tag_field="id", tag="custom.width"):
+    value: int
+
+
+class MinWidthProperty(Strict, tag_field="id", tag="custom.minWidth"):
+    value: int
+
+
+class AlignProperty(Strict, tag_field="id", tag="custom.align"):
+    value: Literal["left"]
+
+
+class FilterableProperty(Strict, tag_field="id", tag="custom.filterable"):
+    value: bool
+
+
+class LineWidthProperty(Strict, tag_field="id", tag="custom.lineWidth"):
+    value: int
+
+
 class Override(Strict):
     matcher: Matcher
     properties: list[
@@ -133,6 +155,11 @@ class Override(Strict):
         | CellProperty
         | LinksProperty
         | ColorProperty
+        | WidthProperty
+        | MinWidthProperty
+        | AlignProperty
+        | FilterableProperty
+        | LineWidthProperty
     ]
 
 
@@ -178,7 +205,7 @@ class Matrix(Strict, tag_field="id", tag="groupingToMatrix"):
     options: Text
 
 
-class Panel(Strict):
+class Panel(Strict, kw_only=True):
     """What all panels but headings have."""
 
     id: int
@@ -190,13 +217,16 @@ class Panel(Strict):
     field_config: FieldConfig
     transparent: bool
     repeat_direction: Literal["h"]
+    max_data_points: int = 0
 
 
 class Legend(Strict):
     show_legend: bool
     display_mode: Literal["list", "table"]
-    placement: Literal["bottom"]
+    placement: Literal["bottom", "right"]
     calcs: list[Literal["lastNotNull", "max"]]
+    sort_by: Literal["Max"] = "Max"
+    sort_desc: bool = False
 
 
 class Tooltip(Strict):
@@ -214,7 +244,7 @@ class StatOptions(Strict):
     text_mode: Literal["auto", "name"]
     reduce_options: Reduce
     justify_mode: Literal["auto"]
-    orientation: Literal["auto"]
+    orientation: Literal["auto", "horizontal"]
     percent_change_color_mode: Literal["standard"]
     show_percent_change: bool
     wide_layout: bool

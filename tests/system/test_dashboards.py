@@ -29,7 +29,12 @@ INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 
 EMPTY = {
     "Nomad / Exporter / Values left out / B": "no answer exceeds a limit of the exporter",
-    "Nomad / Cluster / Nodes out of service / A": "no client is down for long",
+    **{f"Nomad / Cluster / Nodes out of service / {letter}": "no client is down for long" for letter in "AB"},
+    **{
+        f"Nomad / Fleet / Jobs that need attention / {letter}": "no job is broken; Jobs has the same table"
+        for letter in "ABCDE"
+    },
+    "Nomad / Client / Clients that were not ready / B": "a client is killed, so not all were always ready",
 }
 """Queries that may have no result, with the reason."""
 
@@ -37,13 +42,14 @@ RULES = """
 groups:
   - name: nomad
     rules:
+      - {record: 'nomad:region_agents:count', expr: 'count without (agent, member) (nomad_agent_info)'}
       - {alert: NomadQuorumLost, expr: 'nomad_cluster_state{state="quorum_lost"} == 1', labels: {severity: critical}}
 """
-"""An alert that fires at once."""
+"""The record by which dashboards know that rules are loaded, and an alert that fires at once."""
 
 QUERIES = tuple(query for query in queries() if query.board not in WORKLOAD_BOARDS)
 
-COUNTS = tuple(query for query in QUERIES if query.expr.startswith(("sum(", "count(")))
+COUNTS = tuple(query for query in QUERIES if query.expr.startswith(("sum(", "count(", "(sum(", "(count(")))
 
 BOARDS = {board["title"]: board for board in map(load, FILES) if board["title"] not in WORKLOAD_BOARDS}
 
@@ -64,7 +70,7 @@ class Run:
     end: float
 
     def series(self, query: Query) -> list[dict[str, str]]:
-        return self.prometheus.series(expand(query.expr, self.variables[query.board]), self.begin, self.end)
+        return self.prometheus.series(expand(query.rows, self.variables[query.board]), self.begin, self.end)
 
     def now(self, query: Query, **fixed: str) -> list[Row]:
         return self.prometheus.query(expand(query.expr, {**self.variables[query.board], **fixed}))

@@ -28,6 +28,7 @@ def prometheus():
     with running_demo("--prometheus", "--pace", "3", "--tls", "--verify-https-client") as demo:
         started = Prometheus(demo.prometheus, Path(), 6)
         eventually(lambda: started.query("nomad:job_allocations:count"), 3 * PATIENCE)
+        eventually(lambda: started.query("nomad_cluster_jobs offset 2s"))  # For the column Since.
         for fault in ("run-big-job", "run-crashing-job"):
             assert demo.do("s1.global", fault).ok
         eventually(lambda: started.query("nomad:task_restarting:count"), 3 * PATIENCE)
@@ -36,7 +37,7 @@ def prometheus():
 
 def expr(prometheus, title, **fixed):
     [board] = [board for board in map(load, FILES) if board["title"] == QUERIES[title].board]
-    return expand(QUERIES[title].expr, select_all(board, prometheus, **fixed))
+    return expand(QUERIES[title].rows, select_all(board, prometheus, **fixed))
 
 
 @pytest.mark.parametrize("title", [title for title in QUERIES if title not in OF_ENDED_RUNS])
@@ -57,15 +58,15 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     [
         ("Jobs / Down", {"nomad_job": "too-big|web"}, 1),
         ("Jobs / Down", {"nomad_namespace": "shop"}, 0),
-        ("Jobs / Regions whose jobs are not monitored", {}, 0),
+        ("Jobs / Regions not monitored", {}, 0),
         ("Jobs / Jobs without a place", {}, 1),
         ("Jobs / Jobs without a place", {"nomad_job": "web"}, 0),
         ("Jobs / Failing jobs", {}, 1),
         ("Jobs / Failing jobs", {"nomad_job": "web|report"}, 0),
         ("Jobs / Restarting tasks", {}, 1),
-        ("Jobs / Clusters without telemetry", {}, 0),
+        ("Jobs / Without telemetry", {}, 0),
         ("Node / Restarting tasks", {}, 1),
-        ("Node / Nodes without telemetry", {}, 0),
+        ("Node / Without telemetry", {}, 0),
     ],
     ids=str,
 )
@@ -83,5 +84,7 @@ def test_only_the_restarting_allocation_stays_pending_after_the_deployment_has_f
     deployments = expr(prometheus, "Nomad / Jobs / Deployments / A", nomad_job="crashes")
     pending = expr(prometheus, "Nomad / Node / Pending allocations / A")
 
-    eventually_equal(lambda: prometheus.query(deployments, "status"), [("failed", 1)], 3 * PATIENCE)
+    eventually_equal(
+        lambda: prometheus.query(f"count by (status) ({deployments})", "status"), [("failed", 1)], 3 * PATIENCE
+    )
     eventually_equal(lambda: prometheus.query(pending), [(1,)])

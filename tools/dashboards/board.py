@@ -21,8 +21,10 @@ from grafana_foundation_sdk.models.dashboard import (
     VariableSort,
 )
 
-from tools.dashboards.panels import DATA_SOURCE
-from tools.dashboards.queries import CLUSTER_NAME, OF_REGION, TARGET, select
+from tools.dashboards.links import uid
+from tools.dashboards.panels.frame import DATA_SOURCE
+from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, select
+from tools.dashboards.shared.agents import with_role
 from tools.dashboards.states import Color
 
 TAG = "nomad-exporter"
@@ -36,11 +38,11 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """Panels below a heading, from left to right; a line is 24 wide. The panels of a ``closed`` row query nothing."""
+    """Panels below a heading, from left to right. The panels of a row that ``is_closed`` query nothing."""
 
     title: str
     panels: Sequence[Builder[Panel]]
-    closed: bool = False
+    is_closed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,12 +55,17 @@ class Annotation:
     color: Color
 
 
+LEADER_CHANGES = Annotation("Leader changed", "leader", "nomad_cluster", Color.LEADER)
+RESTARTS = Annotation("Agent restarted", "restart", "nomad_cluster, agent", Color.WARNING)
+VERSION_CHANGES = Annotation("Version changed", "version", "nomad_cluster, agent", Color.CONFLICT)
+
+
 @dataclass(frozen=True, slots=True)
 class Board:
     """A dashboard, of one cluster if ``is_single``.
 
-    ``role`` adds a variable with the agents of this role, which limits all queries about agents; ``has_runbooks`` adds
-    the variable ``RUNBOOKS``, and ``has_jobs`` those for Nomad's namespaces and jobs.
+    ``role`` adds a variable of that name, which selects among the agents of the role. ``has_runbooks`` adds the
+    variable ``RUNBOOKS``, and ``has_jobs`` adds the variables for Nomad's namespaces and jobs.
     """
 
     name: str
@@ -69,6 +76,7 @@ class Board:
     annotations: Sequence[Annotation] = ()
     role: str = ""
     is_single: bool = False
+    has_regions: bool = True
     has_runbooks: bool = False
     has_jobs: bool = False
 
@@ -77,28 +85,13 @@ class Board:
         return uid(self.name)
 
 
-def uid(name: str) -> str:
-    """Return the identifier of the dashboard of this name, which is also in its address."""
-    return f"nomad-{name}"
-
-
-def link(name: str, **fields: str) -> str:
-    """Return the address of a dashboard that keeps the time and the variables.
-
-    ``fields`` are variables to set, each with the title of the table's column that has the value.
-    """
-    kept = "${__url_time_range}&${datasource:queryparam}&${job:queryparam}&${instance:queryparam}"
-    cells = "".join(f"&var-{name}=${{__data.fields.{title}:percentencode}}" for name, title in fields.items())
-    return f"/d/{uid(name)}?{kept}{cells}"
-
-
 def render(board: Board) -> str:
     """Return the JSON of a dashboard, as Grafana imports it."""
     content: Json = json.loads(json.dumps(_build(board), cls=JSONEncoder))
     for number, panel in enumerate(_panels(content), 1):
         panel["id"] = number
         for target in panel.get("targets", ()):
-            target["expr"] = select(target["expr"], by_agent=bool(board.role))
+            target["expr"] = select(target["expr"], role=board.role, has_jobs=board.has_jobs)
     _remove_surplus(content)
     return json.dumps(content, indent=1, ensure_ascii=False) + "\n"
 
@@ -147,7 +140,7 @@ def _build(board: Board) -> Dashboard:
 
 def _add_row(builder: builders.Dashboard, row: Row) -> None:
     heading = builders.Row(row.title)
-    if row.closed:
+    if row.is_closed:
         for panel in row.panels:
             heading.with_panel(panel)
         builder.with_row(heading)
@@ -163,16 +156,17 @@ def _add_row(builder: builders.Dashboard, row: Row) -> None:
 
 def _variables(board: Board) -> Iterator[Builder[Any]]:
     yield builders.DatasourceVariable("datasource").label("Data source").type("prometheus")
-    yield _with_all(_variable("job", "Job", "nomad_exporter_build_info"), ".+")
-    yield _with_all(_variable("instance", "Instance", 'nomad_exporter_build_info{job=~"$job"}'), ".+")
+    yield _with_all(_variable("job", "Scrape job", "nomad_exporter_build_info"), ".+")
+    yield _with_all(_variable("instance", "Exporter", 'nomad_exporter_build_info{job=~"$job"}'), ".+")
     clusters = _variable("nomad_cluster", "Cluster", f"nomad_exporter_agent_info{{{', '.join(TARGET)}}}")
     # A cluster of which only clients are monitored has no state.
     of_clusters = ('__name__=~"nomad_cluster_(state|clients)"', *CLUSTER_NAME)
     regions = _variable("nomad_region", "Region", f"{{{', '.join(of_clusters)}}}")
-    yield from (clusters, regions) if board.is_single else (_with_all(each, ".*") for each in (clusters, regions))
+    for variable in [clusters, regions] if board.has_regions else [clusters]:
+        yield variable if board.is_single else _with_all(variable, ".*")
     if board.role:
         agents = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{board.role}.*"}}'
-        yield _with_all(_variable("agent", board.role.capitalize(), select(agents, by_agent=False)))
+        yield _with_all(_variable(board.role, board.role.capitalize(), select(agents), label="agent"), ".*")
     if board.has_jobs:
         # Jobs are known from the exporter, from Nomad's own telemetry, or from both.
         names = '__name__=~"nomad_job_info|nomad:job_allocations:count"'
@@ -189,22 +183,24 @@ def _variables(board: Board) -> Iterator[Builder[Any]]:
         yield _variable(RUNBOOKS, "Runbooks", "").query(query).regex('/"([^"]+)"/').multi(multi=False)
 
 
-def _variable(name: str, label: str, series: str) -> builders.QueryVariable:
+def _variable(name: str, title: str, series: str, label: str = "") -> builders.QueryVariable:
+    """Return a variable with the values of ``label`` in ``series``. By default, the label has the variable's name."""
     return (
         builders.QueryVariable(name)
-        .label(label)
+        .label(title)
         .datasource(DATA_SOURCE)
-        .query(f"label_values({series}, {name})")
+        .query(f"label_values({series}, {label or name})")
         .refresh(VariableRefresh.ON_TIME_RANGE_CHANGED)
         .sort(VariableSort.ALPHABETICAL_ASC)
+        # Grafana escapes a value for a regular expression only if the variable can have several values.
         .multi(multi=True)
     )
 
 
-def _with_all(variable: builders.QueryVariable, pattern: str = "") -> builders.QueryVariable:
-    """Let a variable select everything, by ``pattern`` or else by all its values, and do so at first."""
+def _with_all(variable: builders.QueryVariable, pattern: str) -> builders.QueryVariable:
+    """Let a variable select everything at first. Without ``pattern``, each query would list all values."""
     variable.include_all(include_all=True).current(VariableOption(text="All", value="$__all"))
-    return variable.all_value(pattern) if pattern else variable
+    return variable.all_value(pattern)
 
 
 # Annotations.
@@ -212,7 +208,9 @@ def _with_all(variable: builders.QueryVariable, pattern: str = "") -> builders.Q
 
 def _annotation(annotation: Annotation, board: Board) -> builders.AnnotationQuery:
     """Return marks at the time that the metric has as its value, so that no change between two steps is missed."""
-    by_agent = bool(board.role) and "agent" in annotation.by  # The selected clients see no change of the leader.
+    # Every selection of agents shows the changes of the whole cluster, such as a new leader.
+    role = board.role if "agent" in annotation.by else ""
+    selected = f"and on ({AGENT}) {with_role(role)}" if role else OF_REGION
     changed = f'nomad_agent_last_change_timestamp_seconds{{change="{annotation.change}"}}'
     return (
         builders.AnnotationQuery()
@@ -220,7 +218,7 @@ def _annotation(annotation: Annotation, board: Board) -> builders.AnnotationQuer
         .datasource(DATA_SOURCE)
         .enable(enable=True)
         .icon_color(annotation.color)
-        .expr(select(f"max by ({annotation.by}) ({changed} {OF_REGION}) * 1000", by_agent=by_agent))
+        .expr(select(f"max by ({annotation.by}) ({changed} {selected}) * 1000", role=role))
         .use_value_for_time(use_value_for_time=True)
         .title_format(annotation.title)
         .text_format(" ".join(f"{{{{{label}}}}}" for label in annotation.by.split(", ")))

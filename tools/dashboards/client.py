@@ -4,88 +4,104 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from tools.dashboards.board import Board, Row, link
-from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeline, timeseries
-from tools.dashboards.queries import AGENT, HIGHEST, READY_REASON, VERSION
-from tools.dashboards.shared import LEADER_CHANGES, NO_CLIENT, RESTARTS
-from tools.dashboards.states import AGENT_STATES, Color, worst_agent_state
+from nomad_exporter.verdicts.reasons import Question
+from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
+from tools.dashboards.links import row_link
+from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph, timeline
+from tools.dashboards.panels.tables import Label, Value, table
+from tools.dashboards.panels.tiles import problem_tile, tile
+from tools.dashboards.queries import AGENT, OF_MONITORED, WHOLE_RANGE
+from tools.dashboards.shared import agents, clusters, needs
+from tools.dashboards.shared.agents import of_clients
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN
+from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP
 
 
-def highest(metric: str, expr: str = "") -> dict[str, str]:
-    """Return ``expr``, by default the metric, of the clients whose ``metric`` was highest in the selected time."""
-    ranking = f"max by ({AGENT}) (max_over_time({metric}[$__range] @ end()))"
-    return {"{{agent}}": f"max by ({AGENT}) ({expr or metric})\nand on ({AGENT}) topk({HIGHEST}, {ranking})"}
+def each_client(series: str, merge: str = "max") -> str:
+    """Return one series for each selected client. ``merge`` chooses among the exporters."""
+    return of_clients(f"{merge} by ({AGENT}) ({series})")
 
+
+def highest_clients(metric: str, expr: str = "") -> dict[str, str]:
+    """Return ``expr``, or else the peak of ``metric`` in each step, for the clients whose ``metric`` was highest."""
+    ranking = each_client(f"max_over_time({metric}{WHOLE_RANGE})")
+    lines = highest(expr or f"max_over_time({metric}[{STEP}])", ranking, AGENT)
+    return {"{{agent}}": f"max by ({AGENT}) ({lines})"}
+
+
+READY = each_client("nomad_agent_ready")
+
+SHARE_NOT_READY = of_clients(f"1 - max by ({AGENT}) (avg_over_time(nomad_agent_ready{WHOLE_RANGE}))")
+"""The share of the selected time in which each client was not ready."""
+
+LEAST_READY = highest(f"min_over_time(nomad_agent_ready[{STEP}])", f"({SHARE_NOT_READY}) > 0", AGENT)
+
+WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live[{STEP}]) + ({LEAST_READY}))"
+"""The worst of ``AGENT_STATES`` in each step, for the clients that were not ready for longest."""
+
+ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0)\nand on () max({SHARE_NOT_READY}) == 0'
+"""One line in the state ready if ``WORST_STATE`` has no line, although there are clients."""
+
+WITHOUT_ROLE = f"nomad_exporter_agent_info unless on ({AGENT}) nomad_agent_info"
+"""The agents that have never answered. Any of them may be a dead client."""
+
+NODE_LINK = row_link("Show the workload", "node", nomad_cluster="Cluster", client="Client")
 
 NOW = Row(
     "",
     [
-        stat(
-            "Ready",
-            "Clients that can do their work.",
-            f"sum(max by ({AGENT}) (nomad_agent_ready))",
-            no_data=NO_CLIENT,
-        ),
-        stat(
+        problem_tile(
             "Not ready",
             "Clients that are down, not registered, or without contact to the servers.",
-            f"sum(max by ({AGENT}) (nomad_agent_ready) == bool 0)",
-            steps=NONE_IS_GOOD,
-            no_data=NO_CLIENT,
+            f"sum(1 - {READY})",
+            gaps=f"{clusters.VANISHED_CLUSTERS} or {WITHOUT_ROLE}",
+            needs=needs.CLIENT,
+            width=6,
         ),
-        stat(
-            "Oldest heartbeat",
-            "Time since a server answered a heartbeat of the client that has waited longest.",
-            f"max(min by ({AGENT}) (nomad_agent_client_last_heartbeat_seconds))",
-            unit=units.Seconds,
-            no_data=NO_CLIENT,
-        ),
-        stat(
+        tile("Ready", "Clients that can do their work.", f"sum({READY})", needs=needs.CLIENT, width=6),
+        tile(
             "Fewest known servers",
-            "A client that knows one server is cut off if that server fails.",
-            f"min(max by ({AGENT}) (nomad_agent_client_known_servers))",
-            steps={BELOW: Color.BAD, 1: Color.WARNING, 2: Color.GOOD},
-            no_data=NO_CLIENT,
+            "A client that knows one server is cut off if that server fails. A known server may be down.",
+            f"min({each_client('nomad_agent_client_known_servers')})",
+            needs=needs.CLIENT,
+            width=6,
         ),
-        stat(
-            "Allocations",
-            "Allocations on the clients, also those that have ended and are not yet removed.",
-            f"sum(max by ({AGENT}) (nomad_agent_client_num_allocations))",
-            no_data=NO_CLIENT,
-        ),
-        stat(
+        tile(
             "Restarts",
             "Detected restarts of clients in the selected time.",
-            f"sum(max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range]))))",
-            steps=NONE_IS_GOOD,
-            no_data=NO_CLIENT,
+            f"sum({of_clients(f'{agents.RESTART_COUNT} {OF_MONITORED}')})",
+            needs=needs.CLIENT,
+            width=6,
         ),
         table(
-            "Clients, the oldest heartbeat first",
-            "If a heartbeat is older than its TTL, the servers mark the client as down and move its allocations.",
-            {"nomad_cluster": "Cluster", "agent": "Client", "version": "Version", "ready": "Ready"},
+            "Clients, the worst first",
+            "State is what the exporter sees, and Node is what the servers see. If a heartbeat is older than its TTL, "
+            "the servers mark the node as down. Servers is the number of servers that the client knows.",
             [
-                Column("", VERSION),
-                Column("", READY_REASON),
-                Column(
-                    "Heartbeat", f"min by ({AGENT}) (nomad_agent_client_last_heartbeat_seconds)", unit=units.Seconds
-                ),
-                Column("TTL", f"max by ({AGENT}) (nomad_agent_client_heartbeat_ttl_seconds)", unit=units.Seconds),
-                Column("Known servers", f"max by ({AGENT}) (nomad_agent_client_known_servers)"),
-                Column("Allocations", f"max by ({AGENT}) (nomad_agent_client_num_allocations)"),
+                Value("State", of_clients(agents.AGENT_STATE), states=AGENT_STATES),
+                Label("Client", "agent", link=NODE_LINK),
+                CLUSTER_COLUMN,
+                agents.reason_column("Ready", Question.READY),
+                Value("", of_clients(agents.READY_REASON)),
+                agents.not_ready_since(of_clients(agents.NOT_READY)),
+                Value("Node", of_clients(f"({agents.NODE_CONDITION}) {OF_MONITORED}"), states=NODE_CONDITIONS),
+                Value("Heartbeat", each_client("nomad_agent_client_last_heartbeat_seconds", "min"), units.Seconds),
+                Value("Servers", each_client("nomad_agent_client_known_servers")),
+                agents.VERSION_COLUMN,
+                Value("", of_clients(agents.VERSION)),
             ],
-            sort="Heartbeat",
-            links={"Client": {"Show its workload": link("node", nomad_cluster="Cluster", agent="Client")}},
-            no_data=NO_CLIENT,
+            sort=["State", "Node", "Heartbeat"],
+            needs=needs.CLIENT,
             height=10,
         ),
         timeline(
-            "State of each client",
-            "The worst state in each step. Further clients are on the next pages.",
-            {"{{agent}}": worst_agent_state(AGENT)},
+            "Clients that were not ready",
+            f"The {MAX_LINES} clients that were not ready for longest. If all were always ready, they share one line.",
+            {"{{agent}}": WORST_STATE, "All clients": ALWAYS_READY},
             AGENT_STATES,
-            no_data=NO_CLIENT,
-            height=10,
+            is_coarse=True,
+            needs=needs.CLIENT,
+            height=9,
         ),
     ],
 )
@@ -93,22 +109,22 @@ NOW = Row(
 OVER_TIME = Row(
     "Over time",
     [
-        timeseries(
+        ranking_graph(
             "Age of the heartbeat",
-            f"As a share of its TTL, for the {HIGHEST} oldest heartbeats. Above 100 %, a client is late.",
-            highest(
+            f"As a share of its TTL, for the {MAX_LINES} oldest heartbeats. Above 100 %, a client is late.",
+            highest_clients(
                 "nomad_agent_client_last_heartbeat_seconds",
                 "nomad_agent_client_last_heartbeat_seconds / nomad_agent_client_heartbeat_ttl_seconds",
             ),
             unit=units.PercentUnit,
             limit=1,
-            no_data="No client is registered",
+            needs="a registered client that responds",
         ),
-        timeseries(
+        ranking_graph(
             "Allocations",
-            f"The {HIGHEST} clients with the most allocations.",
-            highest("nomad_agent_client_num_allocations"),
-            no_data=NO_CLIENT,
+            f"The {MAX_LINES} clients with the most allocations, including ended ones that are not yet removed.",
+            highest_clients("nomad_agent_client_num_allocations"),
+            needs=needs.CLIENT,
         ),
     ],
 )
@@ -116,21 +132,21 @@ OVER_TIME = Row(
 RUNTIME = Row(
     "Runtime",
     [
-        timeseries(
+        ranking_graph(
             "Goroutines",
-            f"The {HIGHEST} clients with the most goroutines. They rise with the number of allocations.",
-            highest("nomad_agent_runtime_goroutines"),
-            no_data=NO_CLIENT,
+            f"The {MAX_LINES} clients with the most goroutines. They rise with the number of allocations.",
+            highest_clients("nomad_agent_runtime_goroutines"),
+            needs=needs.CLIENT,
         ),
-        timeseries(
+        ranking_graph(
             "Response time",
-            f"Duration of the newest poll, for the {HIGHEST} slowest clients.",
-            highest("nomad_exporter_poll_duration_seconds"),
+            f"Duration of the newest poll, for the {MAX_LINES} slowest clients.",
+            highest_clients("nomad_exporter_poll_duration_seconds"),
             unit=units.Seconds,
-            no_data=NO_CLIENT,
+            needs=needs.CLIENT,
         ),
     ],
-    closed=True,
+    is_closed=True,
 )
 
 CLIENT = Board(

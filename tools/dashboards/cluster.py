@@ -5,122 +5,119 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from nomad_exporter.verdicts.nodes.conditions import NodeCondition
-from tools.dashboards.board import Board, Row
-from tools.dashboards.panels import NONE_IS_GOOD, Column, matrix, stat, table, timeline, timeseries
-from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, OF_SERVERS
-from tools.dashboards.shared import (
-    AGENT_LINKS,
-    LEADER,
-    LEADER_CHANGES,
-    NO_CLIENT,
-    NO_SERVER,
-    NO_VOTERS,
-    TOLERANCE,
-    VERSIONS,
-    agents_not_ready,
-    apply_lag,
-    cluster_timeline,
-    leader_changes,
-    leader_contact,
-    not_ready_table,
-    queue,
-    stored_entries,
-)
+from tools.dashboards.board import LEADER_CHANGES, VERSION_CHANGES, Board, Row
+from tools.dashboards.links import row_link, tile_link
+from tools.dashboards.panels.frame import NONE_IS_GOOD
+from tools.dashboards.panels.graphs import graph, timeline
+from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
+from tools.dashboards.panels.tiles import name_tile, tile
+from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, with_label
+from tools.dashboards.shared import agents, clusters, jobs, needs
+from tools.dashboards.shared.agents import of_servers
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
+from tools.dashboards.shared.raft import replication_graphs
 from tools.dashboards.states import (
     AGENT_STATES,
     CLUSTER_STATES,
     MEMBER_STATES,
     NODE_CONDITIONS,
+    STEP,
     Color,
     current_state,
     worst_agent_state,
 )
 
-NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, label="condition")
-
-OUT_OF_SERVICE = f"({NODE_CONDITION}) > {list(NODE_CONDITIONS).index(NodeCondition.DRAINED)}"
+OUT_OF_SERVICE = f"({agents.NODE_CONDITION}) > {list(NODE_CONDITIONS).index(NodeCondition.DRAINED)}"
 """The condition of each node that is not ready, and has neither been replaced nor stopped after a drain."""
 
-NOW = Row(
-    "",
+WITHOUT_LEADER = with_label(f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0", "agent", "No leader")
+LEADER = f"({clusters.LEADER}\nor on ({CLUSTER}) {WITHOUT_LEADER})"
+
+NAMED_LEADER = f"""label_join({LEADER}, "agent", " / ", "nomad_cluster", "nomad_region", "agent")
+and on () count({clusters.CURRENT_CLUSTERS}) > 1
+or on ({CLUSTER}) {LEADER}"""
+"""The leader, after the name of its cluster if several clusters are selected, as by a link from another dashboard."""
+
+ELECTIONS = " + ".join(f"increase(nomad_agent_leader_{kind}_total[{STEP}])" for kind in ("changes", "losses"))
+
+NEWEST_CHANGES = f"topk(50, max by ({AGENT}, change) (nomad_agent_last_change_timestamp_seconds {OF_REGION}))"
+
+TILES = [
+    tile(
+        "Control plane",
+        "The first state that applies: conflicting, quorum lost, no leader, unknown, no tolerance, degraded, OK.",
+        {CLUSTER_LEGEND: current_state("nomad_cluster_state", CLUSTER_STATES, CLUSTER)},
+        states=CLUSTER_STATES,
+        link=tile_link("Show the servers", "server"),
+    ),
+    name_tile("Leader", "The leader of the newest term.", NAMED_LEADER, "agent", needs=needs.SERVER),
+    tile(
+        "Failure tolerance",
+        "Healthy voters that can be lost, by the most cautious exporter. Stop no server unless it is above 0.",
+        {CLUSTER_LEGEND: clusters.TOLERANCE},
+        steps=clusters.TOLERANCE_STEPS,
+        needs=needs.VOTERS,
+    ),
+    tile(
+        "Healthy voters",
+        "Voters that are proven healthy. The quorum needs a majority of all voters.",
+        {CLUSTER_LEGEND: f'min by ({CLUSTER}) (nomad_cluster_voters{{health="healthy"}})'},
+        needs=needs.VOTERS,
+    ),
+    tile(
+        "Clients not ready",
+        "Clients that are down, not registered, or without contact to the servers.",
+        {CLUSTER_LEGEND: clusters.agents_not_ready("clients")},
+        steps=NONE_IS_GOOD,
+        link=tile_link("Show the clients", "client"),
+        needs=needs.CLIENT,
+    ),
+    jobs.jobs_down_tile(),
+]
+
+NODES = table(
+    "Nodes out of service",
+    "Clients as the servers see them. A lost node is down, and was neither drained nor replaced.",
     [
-        stat(
-            "State",
-            "The first that applies: conflicting, quorum lost, no leader, unknown, no tolerance, degraded, OK.",
-            {"{{nomad_cluster}} / {{nomad_region}}": current_state("nomad_cluster_state", CLUSTER_STATES, CLUSTER)},
-            states=CLUSTER_STATES,
-        ),
-        stat(
-            "Leader",
-            "The leader of the newest term.",
-            {"{{agent}}": LEADER},
-            is_name=True,
-            no_data="No leader",
-        ),
-        stat(
-            "Failure tolerance",
-            "Healthy voters that can be lost, by the most cautious exporter. At 0, stop no server.",
-            f"min by ({CLUSTER}) (nomad_cluster_failure_tolerance)",
-            steps=TOLERANCE,
-            no_data="Not known: stop no server",
-        ),
-        stat(
-            "Voters",
-            "Healthy voters, and how many the quorum needs.",
-            {
-                "healthy": f'min by ({CLUSTER}) (nomad_cluster_voters{{health="healthy"}})',
-                "needed": f"max by ({CLUSTER}) (nomad_cluster_quorum_size)",
-            },
-            no_data=NO_VOTERS,
-        ),
-        stat(
-            "Clients not ready",
-            "Clients that are down, not registered, or without contact to the servers.",
-            agents_not_ready("clients"),
-            steps=NONE_IS_GOOD,
-            no_data=NO_CLIENT,
-        ),
-        stat(
-            "Leader changes",
-            "Changes and losses of the leader in the selected time, also those between two polls.",
-            leader_changes("$__range"),
-            steps=NONE_IS_GOOD,
-            no_data=NO_SERVER,
-        ),
-        cluster_timeline(height=5),
+        Value("Condition", OUT_OF_SERVICE, states=NODE_CONDITIONS),
+        Label("Node", "agent", link=row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")),
+        CLUSTER_COLUMN,
+        since('nomad_node_condition{condition="ready"}', AGENT, OUT_OF_SERVICE),
+    ],
+    sort=["Condition", "Since"],
+    all_clear=AllClear(
+        "No node is lost, disconnected, ineligible or draining",
+        f"nomad_cluster_nodes unless on () ({clusters.ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_nodes)",
+    ),
+    needs=needs.NODES,
+    height=6,
+)
+
+HISTORY = Row(
+    "Over time",
+    [
+        clusters.cluster_timeline(height=5),
         timeline(
             "Servers",
             "Which server led, and which was not ready. The worst state in each step.",
-            {"{{agent}}": worst_agent_state(AGENT, OF_SERVERS)},
+            {"{{agent}}": of_servers(worst_agent_state(AGENT))},
             AGENT_STATES,
-            no_data=NO_SERVER,
+            is_coarse=True,
+            needs=needs.SERVER,
             height=7,
-        ),
-        not_ready_table(width=12),
-        table(
-            "Nodes out of service",
-            "Clients as the servers see them. A lost node is down, and was neither drained nor replaced.",
-            {"nomad_cluster": "Cluster", "agent": "Node"},
-            [Column("Condition", OUT_OF_SERVICE, states=NODE_CONDITIONS)],
-            sort="Condition",
-            no_data="No node is reported as lost, disconnected, ineligible or draining",
-            width=12,
         ),
         table(
             "Newest changes",
             "The 50 newest changes of agents, also those before the selected time.",
-            {"nomad_cluster": "Cluster", "agent": "Agent", "change": "Change"},
             [
-                Column(
-                    "Time",
-                    f"topk(50, max by ({AGENT}, change) (\n"
-                    f"  nomad_agent_last_change_timestamp_seconds\n  {OF_REGION}\n)) * 1000",
-                    unit=units.DateTimeFromNow,
-                )
+                agents.AGENT_COLUMN,
+                CLUSTER_COLUMN,
+                Label("Change", "change", width=170),
+                Value("When", agents.with_dashboard(f"1000 * {NEWEST_CHANGES}"), units.DateTimeFromNow),
+                agents.DASHBOARD_COLUMN,
             ],
-            sort="Time",
-            links=AGENT_LINKS,
-            no_data="No change is reported",
+            sort=["When"],
+            all_clear=AllClear("The exporter has seen no change since it started", f"nomad_agent_up == 1 {OF_REGION}"),
         ),
     ],
 )
@@ -128,23 +125,20 @@ NOW = Row(
 RAFT = Row(
     "Raft",
     [
-        timeseries(
+        graph(
             "Voters",
             "A voter is unknown if it answers, but is not proven healthy.",
             {"{{health}}": f"sum by (health) (max by ({CLUSTER}, health) (nomad_cluster_voters))"},
             colors={"healthy": Color.GOOD, "unhealthy": Color.BAD, "unknown": Color.UNKNOWN},
-            no_data=NO_VOTERS,
+            needs=needs.VOTERS,
         ),
-        timeseries(
-            "Term",
-            "Each election starts a new term. A term that rises again and again is a server that is cut off.",
-            {"{{agent}}": f"max by ({AGENT}) (nomad_agent_raft_term {OF_REGION})"},
-            no_data=NO_SERVER,
+        graph(
+            "Leader changes",
+            "Changes of the leader, also those between two polls. A loss counts once there is a leader again.",
+            {"{{nomad_cluster}}": f"max by (nomad_cluster) (round({ELECTIONS})\n{OF_REGION})"},
+            needs=needs.SERVER,
         ),
-        leader_contact(OF_REGION),
-        apply_lag(OF_REGION),
-        stored_entries(OF_REGION),
-        queue(OF_REGION),
+        *replication_graphs(),
     ],
 )
 
@@ -155,28 +149,34 @@ MEMBERS = Row(
             "Members as each server sees them",
             "A column for each monitored server. If the columns differ for more than a minute, the network is split.",
             current_state("nomad_agent_member_status", MEMBER_STATES, "agent, member", "status", OF_REGION),
-            "member",
+            Label("Member", "member"),
             "agent",
             MEMBER_STATES,
-            no_data=NO_SERVER,
+            needs=needs.SERVER,
         )
     ],
-    closed=True,
+    is_closed=True,
 )
+
+
+def clients_by_state(matcher: str) -> str:
+    """Return the number of clients in each state that ``matcher`` selects."""
+    return f"sum by (state) (max by ({CLUSTER}, state) (nomad_cluster_clients{{{matcher}}}))"
+
 
 CLIENTS = Row(
     "Clients",
     [
-        timeseries(
+        graph(
             "Clients",
             "Monitored clients by state.",
-            {"{{state}}": f"sum by (state) (max by ({CLUSTER}, state) (nomad_cluster_clients))"},
+            {"ready": clients_by_state('state="ready"'), "{{state}}": clients_by_state('state!="ready"')},
             colors={"ready": Color.GOOD, "not_ready": Color.WARNING, "not_live": Color.BAD},
-            no_data=NO_CLIENT,
+            needs=needs.CLIENT,
             width=24,
         )
     ],
-    closed=True,
+    is_closed=True,
 )
 
 CLUSTER_BOARD = Board(
@@ -184,6 +184,6 @@ CLUSTER_BOARD = Board(
     "Cluster",
     "Leader, quorum, servers and clients of a Nomad cluster.",
     is_single=True,
-    rows=[NOW, RAFT, MEMBERS, CLIENTS],
-    annotations=[LEADER_CHANGES, VERSIONS],
+    rows=[Row("", [*TILES, agents.not_ready_table(), NODES]), HISTORY, RAFT, MEMBERS, CLIENTS],
+    annotations=[LEADER_CHANGES, VERSION_CHANGES],
 )

@@ -5,15 +5,21 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import Board, Row
-from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
+from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW, NONE_IS_GOOD
+from tools.dashboards.panels.graphs import graph
+from tools.dashboards.panels.tables import AllClear, Label, Value, table
+from tools.dashboards.panels.tiles import name_tile, tile
 from tools.dashboards.queries import AGENT, OF_EXPORTERS
-from tools.dashboards.shared import AGENT_LINKS
+from tools.dashboards.shared import agents
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.states import YES_NO, Color
 
 DAY = 86400
 
 CERTIFICATE_STEPS = {BELOW: Color.BAD, DAY: Color.WARNING, 7 * DAY: Color.GOOD}
 """The colors of the time until a certificate expires, as in the alerts."""
+
+FAILING = f"max by ({AGENT}, source, reason) (nomad_exporter_poll_failing)"
 
 
 def each(expr: str) -> dict[str, str]:
@@ -24,27 +30,26 @@ def each(expr: str) -> dict[str, str]:
 NOW = Row(
     "",
     [
-        stat(
+        tile(
             "Exporters not scraped",
             "Exporters that Prometheus cannot scrape, of those that it scraped in the selected time.",
             f"sum(up == bool 0 {OF_EXPORTERS})",
-            steps={BELOW: Color.GOOD, 1: Color.BAD},
-            no_data="No exporter was scraped: check scrape_configs of Prometheus",
+            steps=ANY_IS_BAD,
         ),
-        stat(
+        tile(
             "Agents",
             "Monitored agents, also those that are down.",
             f"count(group by ({AGENT}) (nomad_exporter_agent_info))",
         ),
-        stat(
-            "Agents with failing polls",
+        tile(
+            "Agents with errors",
             "Agents of which the newest poll of any source failed, for any exporter.",
             f"sum(\n  group by ({AGENT}) (nomad_exporter_poll_failing)\n"
-            f"  or group by ({AGENT}) (nomad_exporter_agent_info) * 0\n)",
+            f"  or group by ({AGENT}) (nomad_agent_up) * 0\n)",
             steps=NONE_IS_GOOD,
         ),
-        stat(
-            "Next certificate to expire",
+        tile(
+            "Certificates expire in",
             "Time until the first certificate of an agent expires, and the exporter's own certificate for the agents.",
             {
                 "agents": "min(nomad_agent_certificate_expiry_timestamp_seconds) - time()",
@@ -52,20 +57,15 @@ NOW = Row(
             },
             unit=units.Seconds,
             steps=CERTIFICATE_STEPS,
-            no_data="No agent is polled over TLS",
+            needs="an agent that is polled over TLS",
         ),
-        stat(
-            "Newest configuration in use",
-            "If not, the log of the exporter has the error. Correct the file before the next start.",
+        tile(
+            "Configuration loaded",
+            "Whether the last reload succeeded. If not, the log has the error. Correct the file before the next start.",
             "1 - min(nomad_exporter_config_last_reload_successful)",
             states=YES_NO,
         ),
-        stat(
-            "Version",
-            "Versions of the exporters.",
-            {"{{version}}": "group by (version) (nomad_exporter_build_info)"},
-            is_name=True,
-        ),
+        name_tile("Version", "Versions of the exporters.", "group by (version) (nomad_exporter_build_info)", "version"),
     ],
 )
 
@@ -75,27 +75,34 @@ POLLS = Row(
         table(
             "Failing polls",
             "docs/troubleshooting.md has the meaning and the remedy of each reason.",
-            {"nomad_cluster": "Cluster", "agent": "Agent", "source": "Source", "reason": "Reason"},
             [
-                Column("", f"max by ({AGENT}, source, reason) (nomad_exporter_poll_failing)"),
-                Column(
+                agents.AGENT_COLUMN,
+                CLUSTER_COLUMN,
+                Label("Source", "source", width=120),
+                Label("Reason", "reason", width=200),
+                Value("", agents.with_dashboard(FAILING)),
+                Value(
                     "Last success",
                     f"max by ({AGENT}, source) (nomad_exporter_poll_last_success_timestamp_seconds) * 1000\n"
                     f"and on ({AGENT}, source) nomad_exporter_poll_failing",
                     unit=units.DateTimeFromNow,
                 ),
+                agents.DASHBOARD_COLUMN,
             ],
-            links=AGENT_LINKS,
-            no_data="No poll is reported as failing",
-            width=12,
+            sort=["Dashboard", "Last success"],
+            all_clear=AllClear("No poll is failing", "nomad_agent_up"),
         ),
-        timeseries(
+        graph(
             "Failing polls by reason",
             "One reason for many agents is a common cause, such as a rejected token.",
-            {"{{reason}}": f"count by (reason) (max by ({AGENT}, source, reason) (nomad_exporter_poll_failing))"},
-            no_data="No poll is reported as failing",
+            {
+                "total": f"count({FAILING})\nor 0 * group(nomad_exporter_build_info)",
+                "{{reason}}": f"count by (reason) ({FAILING})",
+            },
+            is_coarse=True,
+            width=24,
         ),
-        timeseries(
+        graph(
             "Polls",
             "Polls in a second. An agent that does not respond is polled less often.",
             {
@@ -103,26 +110,30 @@ POLLS = Row(
                 "(rate(nomad_exporter_polls_total[$__rate_interval]))"
             },
             unit=units.OpsPerSecond,
+            is_coarse=True,
         ),
-        timeseries(
+        graph(
             "Slowest poll",
             "The longest duration of the newest polls of all agents.",
-            {"{{source}}": "max by (source) (nomad_exporter_poll_duration_seconds)"},
+            {"{{source}}": "max by (source) (max_over_time(nomad_exporter_poll_duration_seconds[$__rate_interval]))"},
+            is_coarse=True,
             unit=units.Seconds,
         ),
-        timeseries(
+        graph(
             "Lateness of polls",
             "The longest delay of the newest polls. If it rises, the exporter lacks CPU time.",
-            each("nomad_exporter_poll_lateness_seconds"),
+            each("max_over_time(nomad_exporter_poll_lateness_seconds[$__rate_interval])"),
+            is_coarse=True,
             unit=units.Seconds,
         ),
-        timeseries(
+        graph(
             "Values left out",
             "Values of the newest answers that could not be decoded, or that are beyond a limit of the exporter.",
             {
                 "invalid": f"sum(max by ({AGENT}, source) (nomad_exporter_poll_invalid_fields))",
                 "omitted": f"sum(max by ({AGENT}, source, kind) (nomad_exporter_poll_omitted_values))",
             },
+            is_coarse=True,
         ),
     ],
 )
@@ -130,35 +141,35 @@ POLLS = Row(
 COST = Row(
     "Cost",
     [
-        timeseries(
+        graph(
             "CPU",
             "100 % is one core.",
             each(f"rate(process_cpu_seconds_total[$__rate_interval]) {OF_EXPORTERS}"),
             unit=units.PercentUnit,
         ),
-        timeseries(
+        graph(
             "Memory",
             "Resident memory of the process.",
             each(f"process_resident_memory_bytes {OF_EXPORTERS}"),
             unit=units.BytesIEC,
         ),
-        timeseries(
+        graph(
             "Duration of scrapes",
             "A scrape never waits for Nomad. If it is slow, the exporter or Prometheus lacks CPU time.",
             each(f"scrape_duration_seconds {OF_EXPORTERS}"),
             unit=units.Seconds,
         ),
-        timeseries(
+        graph(
             "Samples of a scrape",
             "Series that an exporter adds to Prometheus.",
             each(f"scrape_samples_scraped {OF_EXPORTERS}"),
         ),
-        timeseries(
+        graph(
             "Open files",
             "Files and connections of the process.",
             each(f"process_open_fds {OF_EXPORTERS}"),
         ),
-        timeseries(
+        graph(
             "Problems of the exporter",
             "Skipped polls, steps of the clock, and log lines that could not be written.",
             {
@@ -171,7 +182,7 @@ COST = Row(
             },
         ),
     ],
-    closed=True,
+    is_closed=True,
 )
 
 EXPORTER = Board(
@@ -179,4 +190,5 @@ EXPORTER = Board(
     "Exporter",
     "Polls of the exporter, their failures, and the cost of the exporter itself.",
     rows=[NOW, POLLS, COST],
+    has_regions=False,
 )

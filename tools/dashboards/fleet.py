@@ -2,80 +2,28 @@
 
 from __future__ import annotations
 
-from grafana_foundation_sdk.models import units
-
 from nomad_exporter.verdicts.cluster import ClusterStatus
-from tools.dashboards.board import RUNBOOKS, Board, Row, link
-from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
-from tools.dashboards.queries import AGENT, CLUSTER, VERSION
-from tools.dashboards.shared import (
-    LEADER,
-    LEADER_CHANGES,
-    NO_CLIENT,
-    NO_SERVER,
-    NO_VOTERS,
-    TOLERANCE,
-    agents_not_ready,
-    cluster_timeline,
-    leader_changes,
-    not_ready_table,
-)
-from tools.dashboards.states import CLUSTER_STATES, Color, States, current_state
+from tools.dashboards.alerts import ALERT_TILES, ALERTS_TABLE, CRITICAL, WARNING, firing
+from tools.dashboards.board import LEADER_CHANGES, Board, Row
+from tools.dashboards.links import Link, row_link
+from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.graphs import graph
+from tools.dashboards.panels.tables import Label, Value, since, table
+from tools.dashboards.panels.tiles import PARTLY_UNKNOWN, problem_tile, tile
+from tools.dashboards.queries import CLUSTER
+from tools.dashboards.shared import clusters, jobs, needs
+from tools.dashboards.shared.agents import READY, VERSION, VERSION_COLUMN, not_ready_table
+from tools.dashboards.shared.clusters import agents_not_ready
+from tools.dashboards.states import CLUSTER_STATES, Color, State, States, current_state
 
 BY_URGENCY: States = {status: CLUSTER_STATES[status] for status in reversed(ClusterStatus)}
 """The states of clusters in the order in which they need attention."""
 
-FIRING = """max by (alertname, severity, nomad_cluster, nomad_region, agent, nomad_job, instance) (label_replace(
-  ALERTS_FOR_STATE{alertname=~"Nomad.+", nomad_cluster=~"$nomad_cluster", nomad_region=~"$nomad_region"}
-  and ignoring (alertstate) ALERTS{alertstate="firing"},
-  "agent", "$1", "member", "(.+)"
-)) * 1000"""
-"""Since when each alert is active; a server that only gossip knows is its agent."""
+URGENCY = {status: number for number, status in enumerate(BY_URGENCY)}
 
-NOW = Row(
-    "",
-    [
-        stat(
-            "Clusters",
-            "Monitored clusters: one for each name and region.",
-            f"count(group by ({CLUSTER}) (nomad_cluster_state) or group by ({CLUSTER}) (nomad_cluster_clients))",
-        ),
-        stat(
-            "Clusters without a leader",
-            "Without a leader, no job is scheduled and no heartbeat counts. An election takes a few seconds.",
-            f"sum(max by ({CLUSTER}) (nomad_cluster_has_leader) == bool 0)",
-            steps={BELOW: Color.GOOD, 1: Color.BAD},
-            no_data=NO_SERVER,
-        ),
-        stat(
-            "Clusters without failure tolerance",
-            "The loss of one more server stops them. A cluster of one or two servers can never lose one.",
-            f"sum(min by ({CLUSTER}) (nomad_cluster_failure_tolerance) <= bool 0)",
-            steps=NONE_IS_GOOD,
-            no_data=NO_VOTERS,
-        ),
-        stat(
-            "Servers not ready",
-            "Servers that are down, without a leader, or not yet voters.",
-            f"sum({agents_not_ready('servers')})",
-            steps=NONE_IS_GOOD,
-            no_data=NO_SERVER,
-        ),
-        stat(
-            "Clients not ready",
-            "Clients that are down, not registered, or without contact to the servers.",
-            f"sum({agents_not_ready('clients')})",
-            steps=NONE_IS_GOOD,
-            no_data=NO_CLIENT,
-        ),
-        stat(
-            "Agents without an answer",
-            "Agents whose newest poll of /v1/agent/self failed. The dashboard Exporter has the reasons.",
-            f"sum(max by ({AGENT}) (nomad_agent_up) == bool 0)",
-            steps=NONE_IS_GOOD,
-        ),
-    ],
-)
+STATE = f"""({current_state("nomad_cluster_state", BY_URGENCY, CLUSTER)}
+or {URGENCY[ClusterStatus.UNKNOWN]} * {clusters.ALL_CLUSTERS})"""
+"""The state of each cluster. It is unknown if the cluster has vanished, or if only its clients are monitored."""
 
 NODES_DOWN = f"""min by ({CLUSTER}) (
   count by (job, instance, {CLUSTER}) (nomad_node_condition{{condition=~"lost|disconnected"}})
@@ -83,85 +31,136 @@ NODES_DOWN = f"""min by ({CLUSTER}) (
 )"""
 """The number of lost and disconnected nodes by the best evidence. It is 0 only if the nodes are known."""
 
-CLUSTERS = Row(
-    "Clusters",
+FINDINGS = {
+    State("OK", Color.GOOD): [clusters.ALL_CLUSTERS],
+    PARTLY_UNKNOWN: [jobs.GAPS, f"{clusters.ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_nodes"],
+    State("Warning", Color.WARNING): [
+        firing(WARNING),
+        f"{STATE} > {URGENCY[ClusterStatus.OK]}",
+        f"{agents_not_ready('servers')} > 0",
+        f"{agents_not_ready('clients')} > 0",
+        f"{NODES_DOWN} > 0",
+        jobs.IMPAIRED_JOBS,
+    ],
+    State("Unknown", Color.UNKNOWN): [f"{STATE} == {URGENCY[ClusterStatus.UNKNOWN]}"],
+    State("Jobs down", Color.BAD): [jobs.DOWN_JOBS],
+    State("Critical", Color.WORST): [firing(CRITICAL), f"{STATE} >= {URGENCY[ClusterStatus.NO_LEADER]}"],
+}
+"""The overall states of a cluster, from the best to the worst, each with the queries that find such clusters."""
+
+OVERALL_STATES: States = {state.text: state for state in FINDINGS}
+
+
+def overall_state() -> str:
+    """Return the worst of the ``FINDINGS`` that applies to each cluster."""
+    found = [
+        f"{number} * group by ({CLUSTER}) ({query})"
+        for number, queries in enumerate(FINDINGS.values())
+        for query in queries
+    ]
+    worst_first = "\nor ".join(reversed(found))
+    # An alert that names no region must not add a row.
+    return f"({worst_first})\nand {clusters.ALL_CLUSTERS}"
+
+
+def jobs_by_cluster(counted: str) -> str:
+    """Return the number of the ``counted`` jobs in each cluster. It is 0 only if all jobs of the cluster were read."""
+    all_read = f"group by ({CLUSTER}) (nomad_cluster_jobs unless on ({CLUSTER}) {jobs.UNREAD})"
+    return f"count by ({CLUSTER}) ({counted})\nor 0 * {all_read}"
+
+
+def cluster_link(title: str, dashboard: str) -> Link:
+    """Return a link to a dashboard about the cluster of a row."""
+    return row_link(title, dashboard, nomad_cluster="Cluster", nomad_region="Region")
+
+
+TO_CLUSTER = cluster_link("Show the cluster", "cluster")
+TO_SERVERS = cluster_link("Show the servers", "server")
+TO_CLIENTS = cluster_link("Show the clients", "client")
+TO_JOBS = cluster_link("Show the jobs", "jobs")
+
+TILES = [
+    *ALERT_TILES,
+    tile(
+        "Control plane",
+        "The state of the servers in the cluster that is worst off. It says nothing about clients and jobs.",
+        f"max({STATE})",
+        states=BY_URGENCY,
+    ),
+    problem_tile(
+        "Agents not ready",
+        "Servers and clients that are down or cannot do their work. A table below has their names.",
+        f"sum({READY} == bool 0)",
+        gaps=clusters.VANISHED_CLUSTERS,
+    ),
+    jobs.jobs_down_tile(),
+    problem_tile(
+        "Jobs impaired",
+        "Jobs that are degraded or faulty: allocations are missing, or a deployment or a run has failed.",
+        jobs.count_jobs(jobs.IMPAIRED_JOBS),
+        gaps=jobs.GAPS,
+        link=jobs.JOBS_LINK,
+        needs=needs.JOBS,
+    ),
+]
+
+CLUSTERS = table(
+    "Clusters, the worst first",
+    "Overall is the worst of the other columns, the readiness of the servers, and the alerts of the region. "
+    "Click a name or a count to see the cause. Since is when the control plane was last OK. "
+    "Drained and replaced nodes do not count as down.",
     [
-        table(
-            "Clusters, the worst first",
-            "The name of a cluster links to its dashboard and its jobs. Drained and replaced nodes do not count.",
-            {"nomad_cluster": "Cluster", "nomad_region": "Region", "agent": "Leader"},
-            [
-                Column("State", current_state("nomad_cluster_state", BY_URGENCY, CLUSTER), states=BY_URGENCY),
-                Column("", LEADER),
-                Column("Failure tolerance", f"min by ({CLUSTER}) (nomad_cluster_failure_tolerance)", steps=TOLERANCE),
-                Column("Servers not ready", agents_not_ready("servers"), steps=NONE_IS_GOOD),
-                Column("Clients not ready", agents_not_ready("clients"), steps=NONE_IS_GOOD),
-                Column("Nodes down", NODES_DOWN, steps=NONE_IS_GOOD),
-            ],
-            sort="State",
-            links={
-                "Cluster": {
-                    "Show the cluster": link("cluster", nomad_cluster="Cluster", nomad_region="Region"),
-                    "Show its jobs": link("jobs", nomad_cluster="Cluster", nomad_region="Region"),
-                }
-            },
+        Value("Overall", overall_state(), states=OVERALL_STATES),
+        Label("Cluster", "nomad_cluster", link=TO_CLUSTER),
+        clusters.REGION_COLUMN,
+        Value("Control plane", STATE, states=BY_URGENCY),
+        since('nomad_cluster_state{state="ok"}', CLUSTER, f"{STATE} > 0"),
+        Value("Tolerance", clusters.TOLERANCE, steps=clusters.TOLERANCE_STEPS, link=TO_SERVERS),
+        Value("Clients not ready", agents_not_ready("clients"), steps=NONE_IS_GOOD, link=TO_CLIENTS),
+        Value("Nodes down", NODES_DOWN, steps=NONE_IS_GOOD, link=TO_CLUSTER),
+        Value("Jobs down", jobs_by_cluster(jobs.DOWN_JOBS), steps=ANY_IS_BAD, link=TO_JOBS),
+        Value("Jobs impaired", jobs_by_cluster(jobs.IMPAIRED_JOBS), steps=NONE_IS_GOOD, link=TO_JOBS),
+    ],
+    sort=["Overall", "Jobs down", "Control plane"],
+    height=6,
+)
+
+OVER_TIME = Row(
+    "Over time",
+    [
+        clusters.cluster_timeline(height=8),
+        graph(
+            "Clients not ready",
+            "If many clients fail at once, look at the network and the servers first.",
+            {clusters.CLUSTER_LEGEND: agents_not_ready("clients")},
+            is_coarse=True,
+            needs=needs.CLIENT,
+            width=24,
         ),
-        table(
-            "Firing alerts",
-            "The name of an alert links to its runbook, at the address in the variable Runbooks.",
-            {
-                "alertname": "Alert",
-                "severity": "Severity",
-                "nomad_cluster": "Cluster",
-                "nomad_region": "Region",
-                "agent": "Agent",
-                "nomad_job": "Job",
-                "instance": "Exporter",
-            },
-            [Column("Active since", FIRING, unit=units.DateTimeFromNow)],
-            sort="Active since",
-            links={"Alert": {"Open the runbook": f"${{{RUNBOOKS}:raw}}#${{__data.fields.Alert}}"}},
-            no_data="No alert is firing, or Prometheus does not have the alerting rules",
-        ),
-        cluster_timeline(),
     ],
 )
 
-AGENTS = Row(
-    "Agents",
+VERSIONS = table(
+    "Versions of Nomad",
+    "Two versions in one cluster for a long time are an upgrade that was left incomplete.",
     [
-        not_ready_table(width=14),
-        table(
-            "Versions of Nomad",
-            "Two versions in one cluster for a long time are an upgrade that was left incomplete.",
-            {"nomad_cluster": "Cluster", "version": "Version"},
-            [
-                Column("Agents", f"count by (nomad_cluster, version) ({VERSION})"),
-            ],
-            sort="Agents",
-            no_data="No agent has answered yet",
-            width=10,
-        ),
-        timeseries(
-            "Clients not ready",
-            "Many at once are the network or the servers, not the clients.",
-            {"{{nomad_cluster}} / {{nomad_region}}": agents_not_ready("clients")},
-            no_data=NO_CLIENT,
-        ),
-        timeseries(
-            "Leader changes",
-            "Changes and losses of the leader, also those between two polls. A healthy cluster has none.",
-            {"{{nomad_cluster}}": leader_changes("$__rate_interval")},
-            no_data=NO_SERVER,
-        ),
+        Label("Cluster", "nomad_cluster"),
+        VERSION_COLUMN,
+        Value("Agents", f"count by (nomad_cluster, version) ({VERSION})"),
     ],
+    sort=["Agents"],
+    needs="an agent that has answered",
 )
 
 FLEET = Board(
     "fleet",
     "Fleet",
     "All monitored Nomad clusters: which one needs attention.",
-    rows=[NOW, CLUSTERS, AGENTS],
+    rows=[
+        Row("", [*TILES, CLUSTERS, ALERTS_TABLE, not_ready_table(), jobs.attention_table()]),
+        OVER_TIME,
+        Row("Versions", [VERSIONS], is_closed=True),
+    ],
     has_runbooks=True,
     annotations=[LEADER_CHANGES],
 )

@@ -7,22 +7,16 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from tools.dashboards.board import Board, Row
+from tools.dashboards.board import LEADER_CHANGES, Board, Row
 from tools.dashboards.job_state import STATE_ROWS
-from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
-from tools.dashboards.queries import CLUSTER, HIGHEST, JOB, single, with_job
-from tools.dashboards.shared import (
-    JOB_LABELS,
-    JOB_LINKS,
-    LEADER_CHANGES,
-    NO_RULES,
-    restarting_tasks,
-    restarts_table,
-    tasks_table,
-)
+from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.graphs import MAX_LINES, graph, highest, ranking_graph
+from tools.dashboards.panels.tables import AllClear, Value, table
+from tools.dashboards.panels.tiles import problem_tile, tile
+from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, single, with_job
+from tools.dashboards.shared import clusters, needs, tasks
+from tools.dashboards.shared.jobs import JOB_COLUMNS
 from tools.dashboards.states import Color
-
-NO_SUMMARY = "No data: there is no leader or no job, or Prometheus does not scrape the servers (docs/prometheus.md)"
 
 SCRAPED = 'namespace=~"$nomad_namespace", exported_job=~"($nomad_job)(/(dispatch|periodic)-.*)?"'
 RECORDED = 'nomad_namespace=~"$nomad_namespace", nomad_job=~"$nomad_job"'
@@ -34,6 +28,11 @@ LEADER = single("nomad_nomad_heartbeat_active and nomad_nomad_job_status_running
 OR_NONE = "or 0 * group(nomad:telemetry_leader:info)"
 """Shows 0 only if the rules are there and have data."""
 
+WITHOUT_TELEMETRY = f"{clusters.ALL_CLUSTERS} unless on ({CLUSTER}) {LEADER}"
+
+EVIDENCE = f"nomad:telemetry_leader:info unless on () ({WITHOUT_TELEMETRY})"
+"""Has series only if the rules are there, and have data about every selected region."""
+
 
 def of_jobs(metric: str) -> str:
     """Return a metric of the leader for each selected job."""
@@ -44,6 +43,13 @@ def of_jobs(metric: str) -> str:
 def allocations(status: str) -> str:
     """Return the allocations of each selected job that have this status."""
     return of_jobs(f"nomad_nomad_job_summary_{status}")
+
+
+def total_allocations(status: str) -> str:
+    """Return the allocations of all selected jobs that have this status."""
+    # Summing first is much cheaper than finding the leader and the name of each job at each step.
+    by_server = f"sum by (job, instance) (nomad_nomad_job_summary_{status}{{{SCRAPED}}})"
+    return f"sum({by_server}\nand on (job, instance) {LEADER})"
 
 
 def recorded(record: str, *matchers: str) -> str:
@@ -69,106 +75,103 @@ def of_problems(expr: str) -> str:
 TELEMETRY = Row(
     "Nomad's own telemetry",
     [
-        stat(
+        problem_tile(
             "Jobs without a place",
             "Jobs with queued allocations: no client has room for them, or none meets their constraints.",
             f"sum({allocations('queued')} > bool 0)",
-            steps=NONE_IS_GOOD,
-            no_data=NO_SUMMARY,
+            gaps=WITHOUT_TELEMETRY,
+            needs=needs.LEADER_TELEMETRY,
         ),
-        stat(
-            "Jobs that do not start",
+        problem_tile(
+            "Jobs not starting",
             "Jobs whose allocations have been pending on a client for ten minutes.",
             f"count({PENDING})\n{OR_NONE}",
-            steps=NONE_IS_GOOD,
-            no_data=NO_RULES,
+            gaps=WITHOUT_TELEMETRY,
+            needs=needs.LEADER_RULES,
         ),
-        stat(
+        problem_tile(
             "Failing jobs",
             "Jobs whose allocations failed, and that have not recovered yet.",
             f"count({FAILING})\n{OR_NONE}",
-            steps={BELOW: Color.GOOD, 1: Color.BAD},
-            no_data=NO_RULES,
+            gaps=WITHOUT_TELEMETRY,
+            steps=ANY_IS_BAD,
+            needs=needs.LEADER_RULES,
         ),
-        restarting_tasks(RECORDED),
-        stat(
+        tasks.restarting_tasks(RECORDED),
+        tile(
             "Running allocations",
             "Of all kinds of jobs, including canaries and dispatched runs.",
-            f"sum({allocations('running')})",
-            no_data=NO_SUMMARY,
+            total_allocations("running"),
+            needs=needs.LEADER_TELEMETRY,
         ),
-        stat(
-            "Clusters without telemetry",
-            "They have no leader, or Prometheus does not scrape it: the panels below say nothing about them.",
-            f"sum(0 * group by ({CLUSTER}) ({LEADER}) or group by ({CLUSTER}) (nomad_cluster_state))",
-            steps={BELOW: Color.GOOD, 1: Color.BAD},
+        tile(
+            "Without telemetry",
+            "Regions that have no leader, or whose leader Prometheus does not scrape. The panels below leave them out.",
+            f"sum(0 * group by ({CLUSTER}) ({LEADER}) or {clusters.ALL_CLUSTERS})",
+            steps=NONE_IS_GOOD,
         ),
         table(
             "Jobs with queued, failed or restarting allocations",
             "If a job is queued and lacks neither CPU nor memory, `nomad job status` names the cause.",
-            JOB_LABELS,
             [
-                Column("Running", of_problems(RUNNING)),
-                Column("Queued", of_problems(QUEUED), steps=NONE_IS_GOOD),
-                Column("Pending", of_problems(PENDING), steps=NONE_IS_GOOD),
-                Column("Failures", of_problems(FAILING), steps=NONE_IS_GOOD),
-                Column("Restarts", of_problems(RESTARTING), steps=NONE_IS_GOOD),
+                *JOB_COLUMNS,
+                Value("Running", of_problems(RUNNING)),
+                Value("Queued", of_problems(QUEUED), steps=NONE_IS_GOOD),
+                Value("Pending", of_problems(PENDING), steps=NONE_IS_GOOD),
+                Value("Failures", of_problems(FAILING), steps=NONE_IS_GOOD),
+                Value("Restarts", of_problems(RESTARTING), steps=NONE_IS_GOOD),
                 # For a system job, Nomad can count below 0.
-                Column(
+                Value(
                     "Lacking CPU", of_problems(f"1e6 * {of_jobs('nomad_nomad_blocked_evals_job_cpu')} > 0"), units.Hertz
                 ),
-                Column(
+                Value(
                     "Lacking memory",
                     of_problems(f"{of_jobs('nomad_nomad_blocked_evals_job_memory')} > 0"),
                     units.Mebibytes,
                 ),
             ],
-            sort="Failures",
-            links=JOB_LINKS,
-            no_data="No job has such allocations, or Prometheus does not have nomad-workloads.rules.yml",
+            sort=["Failures", "Queued", "Restarts"],
+            all_clear=AllClear("The telemetry shows no such job", EVIDENCE),
+            needs=needs.LEADER_RULES,
         ),
     ],
 )
 
 STATUS_COLORS = {"running": Color.GOOD, "starting": Color.NOTICE, "queued": Color.WARNING, "unknown": Color.UNKNOWN}
 
-FAILURES = f'sum_over_time(nomad:job_allocations:increase{{{RECORDED}, status="failed"}}[1h])'
+
+def failures(time: str) -> str:
+    """Return the allocations of each selected job that failed in ``time``, which is a range in PromQL."""
+    return f'sum by ({JOB}) (sum_over_time(nomad:job_allocations:increase{{{RECORDED}, status="failed"}}{time}))'
+
 
 NAME = "{{nomad_namespace}}/{{nomad_job}} in {{nomad_cluster}}/{{nomad_region}}"
 
 ALLOCATIONS = Row(
     "Allocations",
     [
-        timeseries(
+        graph(
             "Allocations by status",
             "Allocations on a disconnected client are unknown. A gap is a time without a leader.",
-            {status: f"sum({allocations(status)})" for status in STATUS_COLORS},
+            {status: total_allocations(status) for status in STATUS_COLORS},
+            is_coarse=True,
+            width=24,
             colors=STATUS_COLORS,
-            no_data=NO_SUMMARY,
+            needs=needs.LEADER_TELEMETRY,
         ),
-        timeseries(
+        ranking_graph(
             "Failed allocations",
-            f"Failures in the hour before each time, for the {HIGHEST} jobs with the most.",
-            {NAME: f"topk({HIGHEST}, sum by ({JOB}) ({FAILURES}))"},
-            no_data="No allocation has failed, or Prometheus does not have nomad-workloads.rules.yml",
-        ),
-        table(
-            "Allocations of all jobs",
-            "Complete, failed and lost count over the whole life of a job. A periodic or parameterized job is one row.",
-            JOB_LABELS,
-            [
-                Column(status.capitalize(), allocations(status))
-                for status in ("running", "starting", "queued", "complete", "failed", "lost")
-            ],
-            sort="Running",
-            links=JOB_LINKS,
-            no_data=NO_SUMMARY,
-            height=10,
+            f"Failures in the hour before each time, in total and for the {MAX_LINES} jobs with the most.",
+            {
+                "total": f"sum({failures('[1h]')})\n{OR_NONE}",
+                NAME: highest(failures("[1h]"), failures(WHOLE_RANGE), JOB),
+            },
+            needs=needs.LEADER_RULES,
         ),
     ],
 )
 
-TASKS = Row("Tasks and their nodes", [restarts_table(RECORDED), tasks_table(SCRAPED)], closed=True)
+TASKS = Row("Tasks and their nodes", [tasks.restarts_table(RECORDED), tasks.tasks_table(SCRAPED)], is_closed=True)
 
 EVALUATIONS = {
     "waiting for a scheduler": "nomad_nomad_broker_total_ready",
@@ -179,15 +182,15 @@ EVALUATIONS = {
 SCHEDULER = Row(
     "Scheduler",
     [
-        timeseries(
+        graph(
             "Evaluations",
             "Of all jobs; Nomad calls them ready, blocked and waiting. The first kind should be gone within seconds.",
             {name: f"sum(max by ({CLUSTER}) ({metric}))" for name, metric in EVALUATIONS.items()},
-            no_data=NO_SUMMARY,
+            needs=needs.LEADER_TELEMETRY,
             width=24,
         )
     ],
-    closed=True,
+    is_closed=True,
 )
 
 JOBS = Board(

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from tools.dashboards.board import Board, Row
-from tools.dashboards.panels import BELOW, NONE_IS_GOOD, Column, stat, table, timeseries
-from tools.dashboards.queries import AGENT, HIGHEST, single
-from tools.dashboards.shared import NODE_LINKS, RESTARTS, restarting_tasks, restarts_table, tasks_table
-from tools.dashboards.states import Color
+from tools.dashboards.board import RESTARTS, Board, Row
+from tools.dashboards.links import row_link
+from tools.dashboards.panels.frame import BELOW, NO_DATA, NONE_IS_GOOD
+from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
+from tools.dashboards.panels.tables import Label, Value, table
+from tools.dashboards.panels.tiles import problem_tile, tile
+from tools.dashboards.queries import AGENT, WHOLE_RANGE, single
+from tools.dashboards.shared import needs, tasks
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN
+from tools.dashboards.states import STEP, Color, State, States
 
-NO_NODE = "No data: Prometheus does not scrape the clients, or publish_node_metrics is off (docs/prometheus.md)"
-
-MEMORY_LIMIT, DISK_LIMIT = 0.95, 0.9
-"""The used shares at which the rules alert."""
+# The used shares at which the rules alert.
+MEMORY_LIMIT = 0.95
+DISK_LIMIT = 0.9
 
 
 def of_nodes(expr: str, aggregation: str = "max") -> str:
@@ -28,83 +32,132 @@ def allocated(resource: str) -> str:
     return of_nodes(f"{given} / ({given} + nomad_client_unallocated_{resource})")
 
 
-RUNNING, PENDING = (of_nodes(f"nomad_client_allocations_{status}") for status in ("running", "pending"))
-CPU = of_nodes("1 - nomad_client_host_cpu_idle / 100", "avg")
-MEMORY = of_nodes("1 - nomad_client_host_memory_available / nomad_client_host_memory_total")
+IDLE_PERCENT = "nomad_client_host_cpu_idle"
+AVAILABLE_BYTES = "nomad_client_host_memory_available"
+TOTAL_BYTES = "nomad_client_host_memory_total"
 
 # Mounted images, such as snaps and CDs, are always full.
-_SPACE, _INODES = (f'nomad_client_host_disk_{kind}_percent{{disk!~"/dev/(loop|sr).*"}}' for kind in ("used", "inodes"))
-DISK = of_nodes(f"({_INODES} > {_SPACE} or {_SPACE}) / 100")
+SPACE_PERCENT = 'nomad_client_host_disk_used_percent{disk!~"/dev/(loop|sr).*"}'
+INODES_PERCENT = 'nomad_client_host_disk_inodes_percent{disk!~"/dev/(loop|sr).*"}'
 
-MEMORY_STEPS, DISK_STEPS = ({BELOW: Color.GOOD, limit: Color.BAD} for limit in (MEMORY_LIMIT, DISK_LIMIT))
+RUNNING = of_nodes("nomad_client_allocations_running")
+PENDING = of_nodes("nomad_client_allocations_pending")
+CPU = of_nodes(f"1 - {IDLE_PERCENT} / 100", "avg")
+MEMORY = of_nodes(f"1 - {AVAILABLE_BYTES} / {TOTAL_BYTES}")
+DISK = of_nodes(f"({INODES_PERCENT} > {SPACE_PERCENT} or {SPACE_PERCENT}) / 100")
+
+MEMORY_STEPS = {BELOW: Color.GOOD, MEMORY_LIMIT: Color.BAD}
+DISK_STEPS = {BELOW: Color.GOOD, DISK_LIMIT: Color.BAD}
+
+MACHINE_STATES: States = {"ok": State("OK", Color.GOOD), "unknown": NO_DATA, "full": State("Full", Color.BAD)}
+
+MACHINE_STATE = f"""2 * group by ({AGENT}) ({MEMORY} >= {MEMORY_LIMIT} or {DISK} >= {DISK_LIMIT})
+or 0 * group by ({AGENT}) ({AVAILABLE_BYTES} and on ({AGENT}) {SPACE_PERCENT})
+or group by ({AGENT}) (nomad_client_uptime)
+or {tasks.MONITORED_CLIENTS}"""
+"""One of ``MACHINE_STATES`` for each client. A machine is OK only if its memory and its disks are measured."""
+
+CLIENT_LINK = row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")
+NODE_LINK = row_link("Show only this node", "node", nomad_cluster="Cluster", client="Node")
 
 NOW = Row(
     "",
     [
-        stat(
+        tile(
+            "Without telemetry",
+            "Clients that are down, are not scraped, or lack publish_node_metrics. The other tiles leave them out.",
+            f"sum(0 * group by ({AGENT}) (nomad_client_uptime) or {tasks.MONITORED_CLIENTS})",
+            steps=NONE_IS_GOOD,
+        ),
+        problem_tile(
             "Pending allocations",
             "Allocations that are placed here and do not run: they download, wait for a template, or restart.",
             f"sum({PENDING})",
-            steps=NONE_IS_GOOD,
-            no_data=NO_NODE,
+            gaps=tasks.WITHOUT_TELEMETRY,
+            needs=needs.NODE_TELEMETRY,
         ),
-        restarting_tasks(),
-        stat("Running allocations", "Allocations that run on the selected nodes.", f"sum({RUNNING})", no_data=NO_NODE),
-        stat(
+        tasks.restarting_tasks(),
+        tile(
+            "Running allocations",
+            "Allocations that run on the selected nodes.",
+            f"sum({RUNNING})",
+            needs=needs.NODE_TELEMETRY,
+        ),
+        tile(
             "Fullest memory",
             "The share that is not available, on the node that has least left.",
             f"max({MEMORY})",
             unit=units.PercentUnit,
             steps=MEMORY_STEPS,
-            no_data=NO_NODE,
+            needs=needs.NODE_TELEMETRY,
         ),
-        stat(
+        tile(
             "Fullest disk",
             "The used share of the space or of the inodes, whichever is higher.",
             f"max({DISK})",
             unit=units.PercentUnit,
             steps=DISK_STEPS,
-            no_data=NO_NODE,
-        ),
-        stat(
-            "Nodes without telemetry",
-            "They are down, not scraped, or lack publish_node_metrics: the other panels say nothing about them.",
-            f"sum(0 * group by ({AGENT}) (nomad_client_uptime) or group by ({AGENT}) (nomad_exporter_agent_info))",
-            steps=NONE_IS_GOOD,
+            needs=needs.NODE_TELEMETRY,
         ),
         table(
-            "Nodes, the fullest memory first",
+            "Nodes, the worst first",
             "Allocated is what jobs have asked for, and decides what still fits. Used is what the machine reports.",
-            {"nomad_cluster": "Cluster", "agent": "Node"},
             [
-                Column("Running", RUNNING),
-                Column("Pending", PENDING, steps=NONE_IS_GOOD),
-                Column("CPU allocated", allocated("cpu"), units.PercentUnit),
-                Column("CPU used", CPU, units.PercentUnit),
-                Column("Memory allocated", allocated("memory"), units.PercentUnit),
-                Column("Memory used", MEMORY, units.PercentUnit, MEMORY_STEPS),
-                Column("Disk used", DISK, units.PercentUnit, DISK_STEPS),
+                Value("Machine", MACHINE_STATE, states=MACHINE_STATES, link=CLIENT_LINK),
+                Label("Node", "agent", link=NODE_LINK),
+                CLUSTER_COLUMN,
+                Value("Running", RUNNING),
+                Value("Pending", PENDING, steps=NONE_IS_GOOD),
+                Value("CPU allocated", allocated("cpu"), units.PercentUnit),
+                Value("CPU used", CPU, units.PercentUnit),
+                Value("Memory allocated", allocated("memory"), units.PercentUnit),
+                Value("Memory used", MEMORY, units.PercentUnit, MEMORY_STEPS),
+                Value("Disk used", DISK, units.PercentUnit, DISK_STEPS),
             ],
-            sort="Memory used",
-            links=NODE_LINKS,
-            no_data=NO_NODE,
+            sort=["Machine", "Pending", "Memory used"],
+            needs=needs.NODE_TELEMETRY,
         ),
     ],
 )
 
-SHARES = (("CPU used", CPU, None), ("Memory used", MEMORY, MEMORY_LIMIT), ("Disk used", DISK, DISK_LIMIT))
+
+def busiest_cpus() -> str:
+    """Return the mean used share of the CPU in each step, for the nodes that used most in the selected time."""
+    ranking = f"-avg by ({AGENT}) (avg_over_time({IDLE_PERCENT}{WHOLE_RANGE}))"
+    idle = highest(f"avg_over_time({IDLE_PERCENT}[{STEP}])", ranking, AGENT)
+    return f"1 - avg by ({AGENT}) ({idle}) / 100"
+
+
+def fullest_memories() -> str:
+    """Return the highest used share of the memory in each step, for the nodes that used most."""
+    least_left = f"min_over_time({AVAILABLE_BYTES}{WHOLE_RANGE}) / last_over_time({TOTAL_BYTES}{WHOLE_RANGE})"
+    available = highest(f"min_over_time({AVAILABLE_BYTES}[{STEP}])", f"-min by ({AGENT}) ({least_left})", AGENT)
+    return f"1 - min by ({AGENT}) (({available})\n/ last_over_time({TOTAL_BYTES}[{STEP}]))"
+
+
+def fullest_disks() -> str:
+    """Return the used share of the space on the fullest disk in each step, for the nodes that used most."""
+    ranking = f"max by ({AGENT}) (max_over_time({SPACE_PERCENT}{WHOLE_RANGE}))"
+    used = highest(f"max_over_time({SPACE_PERCENT}[{STEP}])", ranking, AGENT)
+    return f"max by ({AGENT}) ({used}) / 100"
+
+
+SHARES = (
+    ("CPU used", busiest_cpus(), None),
+    ("Memory used", fullest_memories(), MEMORY_LIMIT),
+    ("Disk space used", fullest_disks(), DISK_LIMIT),
+)
 
 OVER_TIME = Row(
     "Over time",
     [
-        timeseries(
+        ranking_graph(
             title,
-            f"The {HIGHEST} nodes that use most at each time.",
-            {"{{agent}}": f"topk({HIGHEST}, {share})"},
+            f"The {MAX_LINES} nodes that used most in the selected time.",
+            {"{{agent}}": share},
             unit=units.PercentUnit,
             limit=limit,
-            no_data=NO_NODE,
-            width=8,
+            needs=needs.NODE_TELEMETRY,
         )
         for title, share, limit in SHARES
     ],
@@ -115,6 +168,6 @@ NODE = Board(
     "Node",
     "The workload of the selected Nomad clients, and what their machines have left, by Nomad's own telemetry.",
     role="client",
-    rows=[NOW, Row("Workload", [tasks_table(), restarts_table()]), OVER_TIME],
+    rows=[NOW, Row("Workload", [tasks.restarts_table(), tasks.tasks_table()]), OVER_TIME],
     annotations=[RESTARTS],
 )

@@ -16,28 +16,22 @@ CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
 JOB = f"{CLUSTER}, nomad_namespace, nomad_job"
 
-HIGHEST = 20
-"""Lines in one graph: more are not readable."""
+WHOLE_RANGE = "[$__range] @ end()"
+"""Follows a selector to read the selected time once, instead of at each step of a graph."""
 
 OF_REGION = 'unless on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region!~"$nomad_region"}'
 """Excludes the agents of other regions. An agent that has never reported its region stays: it may be down."""
 
-OF_SERVERS = (
-    'and on (job, instance, nomad_cluster, agent) nomad_agent_info{nomad_region=~"$nomad_region", role!="client"}'
-)
-"""Limits series to servers. The role of an agent that has never answered is not known, so it is excluded."""
-
 OF_MONITORED = f"and on ({AGENT}) nomad_exporter_agent_info"
 """Limits series of the past to agents that are still monitored."""
 
-OF_EXPORTERS = "and on (job, instance) last_over_time(nomad_exporter_build_info[$__range])"
+OF_EXPORTERS = f"and on (job, instance) last_over_time(nomad_exporter_build_info{WHOLE_RANGE})"
 """Limits series that every target of Prometheus has to exporters."""
 
 TARGET = ('job=~"$job"', 'instance=~"$instance"')
 CLUSTER_NAME = (*TARGET, 'nomad_cluster=~"$nomad_cluster"')
 _CLUSTER_AND_REGION = (*CLUSTER_NAME, 'nomad_region=~"$nomad_region"')
 _SELECTED_JOB = (*_CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'nomad_job=~"$nomad_job"')
-_SELECTED_AGENT = (*CLUSTER_NAME, 'agent=~"$agent"')
 _SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
 """Excludes what another scrape configuration collects from the same agents."""
 
@@ -57,32 +51,34 @@ _NAMES = frozenset({family.name for family in FAMILIES})
 """The metrics about agents, nodes, jobs and clusters."""
 
 
-def select(expr: str, *, by_agent: bool) -> str:
+def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
     """Return ``expr`` with the matchers of the variables in each selector.
 
-    ``by_agent`` is whether the dashboard has the variable ``agent``. Raises KeyError if the exporter lacks a metric.
+    ``role`` is the name of the dashboard's variable for agents, if there is one. ``has_jobs`` is whether the dashboard
+    has the variables for Nomad jobs. Raise KeyError if the exporter lacks a metric.
     """
 
     def add_matchers(found: re.Match[str]) -> str:
         name, own = found.groups()
-        return f"{name}{{{', '.join((*_matchers(name, by_agent), *([own] if own else ())))}}}"
+        return f"{name}{{{', '.join((*_matchers(name, role, has_jobs), *([own] if own else ())))}}}"
 
     return _SELECTOR.sub(add_matchers, expr)
 
 
-def _matchers(name: str, by_agent: bool) -> tuple[str, ...]:
+def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
+    selected_agent = [f'agent=~"${role}"'] if role else []
     if name in _OF_TARGETS:
         return TARGET
     if name.startswith(("nomad_nomad_", "nomad_client_", "nomad:")):
         # Nomad's own telemetry and its rules: job and instance are those of an agent, not of an exporter.
-        return (*_SCRAPED_CLUSTER, 'agent=~"$agent"') if by_agent else _SCRAPED_CLUSTER
+        return (*_SCRAPED_CLUSTER, *selected_agent)
     if name not in _NAMES:
         raise KeyError(name)
     if name.startswith("nomad_job_"):
-        return _SELECTED_JOB
+        return _SELECTED_JOB if has_jobs else _CLUSTER_AND_REGION
     if name.startswith(("nomad_cluster_", "nomad_node_")):
         return _CLUSTER_AND_REGION
-    return _SELECTED_AGENT if by_agent else CLUSTER_NAME
+    return (*CLUSTER_NAME, *selected_agent)
 
 
 def single(expr: str, by: str = AGENT) -> str:
@@ -96,21 +92,6 @@ def with_job(expr: str) -> str:
     return f'label_replace({named}, "nomad_namespace", "$1", "namespace", "(.+)")'
 
 
-def verdict_reason(verdict: str, preferred: str) -> str:
-    """Return the reason of a verdict about each agent, in a label with the name of the verdict.
-
-    If exporters disagree, a reason that ``preferred`` matches wins.
-    """
-    reasons = f'nomad_agent_verdict_reason{{verdict="{verdict}"}}'
-    weighted = f'nomad_agent_verdict_reason{{verdict="{verdict}", {preferred}}} * 2 or {reasons}'
-    return single(f'max by ({AGENT}, {verdict}) (label_replace({weighted}, "{verdict}", "$1", "reason", "(.*)"))')
-
-
-READY_REASON = verdict_reason("ready", 'reason="ok"')
-"""One exporter may be cut off, so the best evidence counts, as in the alerting rules."""
-
-QUORUM_REASON = verdict_reason("quorum", 'reason!~"ok|not_a_voter"')
-"""A server is safe to stop only if all exporters say so."""
-
-VERSION = single(f'max by ({AGENT}, version) (nomad_agent_info{{nomad_region=~"$nomad_region"}})')
-"""The version of each agent, in the label ``version``."""
+def with_label(expr: str, label: str, text: str) -> str:
+    """Return ``expr`` with a fixed text in a label."""
+    return f'label_replace({expr}, "{label}", "{text}", "", "")'

@@ -4,35 +4,30 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from tools.dashboards.board import Board, Row
-from tools.dashboards.panels import NONE_IS_GOOD, Column, table, timeline, timeseries
-from tools.dashboards.queries import AGENT, OF_MONITORED, QUORUM_REASON, READY_REASON, VERSION, single
-from tools.dashboards.shared import (
-    LEADER_CHANGES,
-    NO_SERVER,
-    RESTARTS,
-    apply_lag,
-    leader_contact,
-    queue,
-    stored_entries,
-)
-from tools.dashboards.states import SERVER_STATES, YES_NO, worst_state
-
-
-def each(expr: str) -> dict[str, str]:
-    """Return a query with a series for each server."""
-    return {"{{agent}}": f"max by ({AGENT}) ({expr})"}
+from nomad_exporter.verdicts.reasons import Question
+from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
+from tools.dashboards.panels.graphs import graph, timeline
+from tools.dashboards.panels.tables import Label, Value, table
+from tools.dashboards.queries import AGENT, OF_MONITORED, single
+from tools.dashboards.shared import agents, needs
+from tools.dashboards.shared.agents import of_servers
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN
+from tools.dashboards.shared.raft import each_server, replication_graphs
+from tools.dashboards.states import AGENT_STATES, SERVER_STATES, STEP, YES_NO, worst_state
 
 
 def newest(series: str) -> str:
     """Return the newest value within a day for each server, also for those that no longer respond."""
-    return f"max by ({AGENT}) (last_over_time({series}[1d]) {OF_MONITORED})"
+    return of_servers(f"max by ({AGENT}) (last_over_time({series}[1d]) {OF_MONITORED})")
 
 
 def transitions(metric: str) -> dict[str, str]:
-    """Return a query with a series for each kind of transition that happened."""
-    changes = f"max by ({AGENT}, from, to) (increase({metric}[$__rate_interval]))"
-    return {"{{agent}}: {{from}} to {{to}}": f"{changes} > 0"}
+    """Return a line for each kind of transition that happened, and their total, which is 0 while nothing happens."""
+    changes = of_servers(f"max by ({AGENT}, from, to) (round(increase({metric}[{STEP}]))) > 0")
+    return {
+        "total": f"sum({changes})\nor 0 * group({of_servers('nomad_agent_raft_term')})",
+        "{{agent}}: {{from}} to {{to}}": changes,
+    }
 
 
 LAST_ANSWER = 'nomad_exporter_poll_last_success_timestamp_seconds{source="self"}'
@@ -40,49 +35,59 @@ LAST_ANSWER = 'nomad_exporter_poll_last_success_timestamp_seconds{source="self"}
 RAFT_STATE = single(f"max by ({AGENT}, state) (last_over_time(nomad_agent_raft_state[1d]) == 1 {OF_MONITORED})")
 """The last known Raft state of each server, in the label ``state``."""
 
+QUORUM_REASON = agents.verdict_reason(Question.QUORUM, 'reason!~"ok|not_a_voter"')
+"""A server is safe to stop only if all exporters say so."""
+
+MEMBERS = f"max by ({AGENT}, status) (sum by (job, instance, {AGENT}, status) (nomad_agent_members)) > 0"
+
 NOW = Row(
     "",
     [
         table(
             "Servers",
-            "docs/troubleshooting.md has the meaning of each reason. Stop a server only if the quorum survives it.",
-            {"nomad_cluster": "Cluster", "agent": "Server", "version": "Version", "ready": "Ready", "quorum": "Quorum"},
+            "docs/troubleshooting.md has the meaning of each reason. Safe to stop holds for one server at a time, and "
+            "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server.",
             [
-                Column("", VERSION),
-                Column("", READY_REASON),
-                Column("", QUORUM_REASON),
-                Column("Safe to stop", f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)", states=YES_NO),
-                Column(
-                    "Restarts",
-                    f"max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range])))",
-                    steps=NONE_IS_GOOD,
-                ),
+                Value("State", of_servers(agents.AGENT_STATE), states=AGENT_STATES),
+                Label("Server", "agent"),
+                CLUSTER_COLUMN,
+                agents.reason_column("Ready", Question.READY),
+                Value("", of_servers(agents.READY_REASON)),
+                agents.not_ready_since(of_servers(agents.NOT_READY)),
+                Value("Safe to stop", of_servers(f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)"), states=YES_NO),
+                agents.reason_column("Quorum", Question.QUORUM),
+                Value("", of_servers(QUORUM_REASON)),
+                Value("Restarts", of_servers(f"{agents.RESTART_COUNT} {OF_MONITORED}")),
+                agents.VERSION_COLUMN,
+                Value("", of_servers(agents.VERSION)),
             ],
-            sort="Safe to stop",
-            no_data=NO_SERVER,
-            height=7,
+            sort=["State", "Safe to stop"],
+            needs=needs.SERVER,
         ),
         table(
             "Newest answers",
-            "What each server reported last, within a day. Before an outage recovery, compare the newest entries.",
-            {"nomad_cluster": "Cluster", "agent": "Server", "state": "Raft state"},
+            "What each server reported last, within a day. Before an outage recovery, compare the servers of one "
+            "region: the newest log has the highest term, and then the highest index. A server may have stored more "
+            "entries after its last answer.",
             [
-                Column("", RAFT_STATE),
-                Column("Answered", f"{newest(LAST_ANSWER)} * 1000", unit=units.DateTimeFromNow),
-                Column("Newest entry", newest("nomad_agent_raft_last_log_index")),
-                Column("Entry term", newest("nomad_agent_raft_last_log_term")),
-                Column("Applied entry", newest("nomad_agent_raft_applied_index")),
+                Label("Server", "agent"),
+                CLUSTER_COLUMN,
+                Value("Answered", f"1000 * {newest(LAST_ANSWER)}", units.DateTimeFromNow),
+                Label("Raft state", "state", width=120),
+                Value("", of_servers(RAFT_STATE)),
+                Value("Last log term", newest("nomad_agent_raft_last_log_term")),
+                Value("Last log index", newest("nomad_agent_raft_last_log_index")),
+                Value("Applied index", newest("nomad_agent_raft_applied_index")),
             ],
-            sort="Newest entry",
-            no_data=NO_SERVER,
-            height=7,
+            sort=["Last log term", "Last log index"],
+            needs="a monitored server that has responded within a day",
         ),
         timeline(
             "Raft state",
             "A server that stays a candidate cannot reach the others. The worst state in each step.",
-            {"{{agent}}": worst_state("nomad_agent_raft_state", SERVER_STATES, AGENT)},
+            {"{{agent}}": of_servers(worst_state("nomad_agent_raft_state", SERVER_STATES, AGENT))},
             SERVER_STATES,
-            no_data=NO_SERVER,
+            needs=needs.SERVER,
             height=7,
         ),
     ],
@@ -91,34 +96,26 @@ NOW = Row(
 RAFT = Row(
     "Raft",
     [
-        leader_contact(),
-        apply_lag(),
-        stored_entries(),
-        queue(),
-        timeseries(
-            "Committed entries",
-            "Raft entries that are committed in a second: the write load of the cluster.",
-            each("deriv(nomad_agent_raft_commit_index[$__rate_interval])"),
-            unit=units.OpsPerSecond,
-            no_data=NO_SERVER,
-        ),
-        timeseries(
+        *replication_graphs(),
+        graph(
             "Entries since the newest snapshot",
             "What a server applies again when it restarts. A snapshot sets it back.",
-            each("nomad_agent_raft_last_log_index - nomad_agent_raft_last_snapshot_index"),
-            no_data=NO_SERVER,
+            each_server("nomad_agent_raft_last_log_index - nomad_agent_raft_last_snapshot_index"),
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Term",
-            "Each election starts a new term.",
-            each("nomad_agent_raft_term"),
-            no_data=NO_SERVER,
+            "Each election starts a new term. If the term of one server rises again and again, that server is cut off.",
+            each_server("nomad_agent_raft_term"),
+            is_from_zero=False,
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Changes of the Raft state",
             "From follower to candidate and so on, also those between two polls.",
             transitions("nomad_agent_raft_state_transitions_total"),
-            no_data="No server changed its Raft state",
+            needs=needs.SERVER,
+            width=24,
         ),
     ],
 )
@@ -126,56 +123,55 @@ RAFT = Row(
 GOSSIP = Row(
     "Gossip",
     [
-        timeseries(
+        graph(
             "Members",
             "Servers of all regions by status, as each selected server sees them.",
-            {
-                "{{agent}}: {{status}}": f"max by ({AGENT}, status) "
-                f"(sum by (job, instance, {AGENT}, status) (nomad_agent_members)) > 0"
-            },
-            no_data=NO_SERVER,
+            {"{{agent}}: {{status}}": of_servers(MEMBERS)},
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Changes of members",
             "Members that failed, left or came back, as each selected server saw them.",
             transitions("nomad_agent_member_transitions_total"),
-            no_data="No member changed its status",
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Health score",
             "0 is healthy. It rises if the server is too slow for gossip: a busy machine or a lossy network.",
-            each("nomad_agent_serf_health_score"),
+            each_server("nomad_agent_serf_health_score"),
             limit=1,
-            no_data=NO_SERVER,
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Messages waiting to be sent",
             "Membership messages, events and queries. If they grow, the network is too slow.",
-            each("nomad_agent_serf_intent_queue + nomad_agent_serf_event_queue + nomad_agent_serf_query_queue"),
-            no_data=NO_SERVER,
+            each_server("nomad_agent_serf_intent_queue + nomad_agent_serf_event_queue + nomad_agent_serf_query_queue"),
+            needs=needs.SERVER,
         ),
     ],
-    closed=True,
+    is_closed=True,
 )
 
 RUNTIME = Row(
     "Runtime",
     [
-        timeseries(
+        graph(
             "Goroutines",
             "They rise with the number of clients and of blocking queries. A steady rise is a leak.",
-            each("nomad_agent_runtime_goroutines"),
-            no_data=NO_SERVER,
+            each_server("nomad_agent_runtime_goroutines"),
+            is_coarse=True,
+            needs=needs.SERVER,
         ),
-        timeseries(
+        graph(
             "Response time",
             "Duration of the newest poll of each source.",
-            {"{{agent}}: {{source}}": f"max by ({AGENT}, source) (nomad_exporter_poll_duration_seconds)"},
+            {"{{agent}}: {{source}}": of_servers(f"max by ({AGENT}, source) (nomad_exporter_poll_duration_seconds)")},
+            is_coarse=True,
             unit=units.Seconds,
-            no_data=NO_SERVER,
+            needs=needs.SERVER,
         ),
     ],
-    closed=True,
+    is_closed=True,
 )
 
 SERVER = Board(

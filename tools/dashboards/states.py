@@ -79,8 +79,8 @@ AGENT_STATES: States = {
 
 NODE_CONDITIONS: States = {
     NodeCondition.READY: State("Ready", Color.GOOD),
-    NodeCondition.REPLACED: State("Replaced", Color.PLAIN),
-    NodeCondition.DRAINED: State("Drained", Color.PLAIN),
+    NodeCondition.REPLACED: State("Replaced", Color.NONE),
+    NodeCondition.DRAINED: State("Drained", Color.NONE),
     NodeCondition.INITIALIZING: State("Initializing", Color.NOTICE),
     NodeCondition.DRAINING: State("Draining", Color.NOTICE),
     NodeCondition.INELIGIBLE: State("Ineligible", Color.NOTICE),
@@ -112,12 +112,21 @@ def worst_state(metric: str, states: States, by: str) -> str:
     return f"min by ({by}) (max by (job, instance, {by}) ({_lines(_any(found))}))"
 
 
-def worst_agent_state(by: str, where: str = "") -> str:
-    """Return the worst of ``AGENT_STATES`` in each step of a graph; ``where`` limits the agents."""
-    live, ready = (f"min_over_time(nomad_agent_{verdict}[{STEP}])" for verdict in ("live", "ready"))
+def current_agent_state(by: str) -> str:
+    """Return the current one of ``AGENT_STATES``."""
+    return _agent_state(by, "nomad_agent_live", "nomad_agent_ready")
+
+
+def worst_agent_state(by: str) -> str:
+    """Return the worst of ``AGENT_STATES`` in each step of a graph."""
+    return _agent_state(by, f"min_over_time(nomad_agent_live[{STEP}])", f"min_over_time(nomad_agent_ready[{STEP}])")
+
+
+def _agent_state(by: str, live: str, ready: str) -> str:
+    number = f"3 - max by ({by}) ({live} + {ready})"
     # A server that does not answer claims nothing: it has no sample of nomad_agent_leader.
-    leads = f"(nomad_agent_leader * {ready} or {live} * 0)"
-    return f"min by ({by}) ({_lines(f'3 - {live} - {ready} - {leads}', where)})"
+    leader = f"0 * group by ({by}) (nomad_agent_leader == 1 and {ready} == 1)"
+    return f"({_lines(_any([leader, number]))})"
 
 
 def _any(series: Iterable[str]) -> str:

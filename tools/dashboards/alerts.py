@@ -1,0 +1,91 @@
+"""The panels about firing alerts on the dashboard Fleet."""
+
+from __future__ import annotations
+
+from grafana_foundation_sdk.models import units
+
+from tools.dashboards.board import RUNBOOKS
+from tools.dashboards.links import Link, cell
+from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.tables import AllClear, Label, Value, table
+from tools.dashboards.panels.tiles import tile
+from tools.dashboards.queries import CLUSTER
+from tools.dashboards.shared import needs
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
+from tools.dashboards.states import Color, State, States
+
+INFO = 'severity="info"'
+CRITICAL = 'severity="critical"'
+WARNING = 'severity!~"info|critical"'
+"""Also matches any severity of the user's own, so that no alert is left out."""
+
+SEVERITIES: States = {
+    INFO: State("Info", Color.NONE),
+    WARNING: State("Warning", Color.WARNING),
+    CRITICAL: State("Critical", Color.BAD),
+}
+
+SELECTED = 'alertname=~"Nomad.+", nomad_cluster=~"$nomad_cluster|", nomad_region=~"$nomad_region|"'
+"""An alert without a cluster or a region, such as one about the exporter, concerns every selection."""
+
+EVIDENCE = "nomad:region_agents:count and on (job, instance) nomad_exporter_build_info"
+"""Has series only if Prometheus evaluates the rules, and has current data for them."""
+
+
+def firing(*matchers: str) -> str:
+    """Return the selected alerts that fire."""
+    all_matchers = ", ".join((SELECTED, 'alertstate="firing"', *matchers))
+    return f"ALERTS{{{all_matchers}}}"
+
+
+def by_subject(alerts: str, aggregation: str) -> str:
+    """Return one series for each alert, with its job, its agent or else its exporter in the label ``subject``."""
+    named = f'label_join({alerts},\n"job_path", "/", "nomad_namespace", "nomad_job")'
+    patterns = {"instance": ".+", "agent": ".+", "member": ".+", "job_path": ".+/.+"}
+    for label, pattern in patterns.items():
+        named = f'label_replace({named},\n"subject", "$1", "{label}", "({pattern})")'
+    return f"{aggregation} by (alertname, {CLUSTER}, subject) ({named})"
+
+
+def count_alerts(severity: str) -> str:
+    """Return the number of alerts that fire. It is 0 only with ``EVIDENCE``."""
+    return f"count({by_subject(firing(severity), 'group')})\nor 0 * group({EVIDENCE})"
+
+
+ALERT_TILES = [
+    tile(
+        "Critical alerts",
+        "Critical alerts that fire in Prometheus, even if Alertmanager silences or inhibits them.",
+        count_alerts(CRITICAL),
+        steps=ANY_IS_BAD,
+        needs=needs.ALERTING_RULES,
+    ),
+    tile(
+        "Warnings",
+        "Alerts that fire in Prometheus, and whose severity is neither critical nor info.",
+        count_alerts(WARNING),
+        steps=NONE_IS_GOOD,
+        needs=needs.ALERTING_RULES,
+    ),
+]
+
+SEVERITY = "\nor ".join(f"{rank} * {firing(severity)}" for rank, severity in enumerate(SEVERITIES))
+
+ACTIVE_SINCE = f"1000 * ALERTS_FOR_STATE{{{SELECTED}}}\nand ignoring (alertstate) {firing()}"
+
+ALERTS_TABLE = table(
+    "Firing alerts",
+    "The name of an alert links to its runbook, at the address in the variable Runbooks.",
+    [
+        Value("Severity", by_subject(SEVERITY, "max"), states=SEVERITIES),
+        Label("Alert", "alertname", link=Link("Open the runbook", f"${{{RUNBOOKS}:raw}}#{cell('Alert')}")),
+        Label("Subject", "subject"),
+        CLUSTER_COLUMN,
+        REGION_COLUMN,
+        Value("Since", by_subject(ACTIVE_SINCE, "min"), units.DateTimeFromNow),
+    ],
+    sort=["Severity", "Since"],
+    all_clear=AllClear("No alert is firing", EVIDENCE),
+    needs=needs.ALERTING_RULES,
+    height=9,
+)

@@ -1,0 +1,35 @@
+"""Links from a tile or a cell to another dashboard. They keep the time, the data source and the selected exporters."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+_KEPT = "${__url_time_range}&${datasource:queryparam}&${job:queryparam}&${instance:queryparam}"
+
+
+class Link(NamedTuple):
+    """A link as Grafana stores it. A cell has at most one, because Grafana would open a menu for several."""
+
+    title: str
+    url: str
+
+
+def uid(name: str) -> str:
+    """Return the identifier of the dashboard of this name, which is also in its address."""
+    return f"nomad-{name}"
+
+
+def cell(title: str) -> str:
+    """Return the placeholder for the text that the clicked row has in the column with this title."""
+    return f"${{__data.fields.{title}:percentencode}}"
+
+
+def row_link(title: str, dashboard: str, **columns: str) -> Link:
+    """Return a link for a table. ``columns`` are variables to set, each with the title of the column with its value."""
+    variables = "".join(f"&var-{variable}={cell(column)}" for variable, column in columns.items())
+    return Link(title, f"/d/{uid(dashboard)}?{_KEPT}{variables}")
+
+
+def tile_link(title: str, dashboard: str) -> Link:
+    """Return a link for a tile, which keeps the selected clusters."""
+    return Link(title, f"/d/{uid(dashboard)}?{_KEPT}&${{nomad_cluster:queryparam}}&${{nomad_region:queryparam}}")

@@ -1,0 +1,133 @@
+"""Panels that show values and states over time."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from grafana_foundation_sdk.builders import common as parts
+from grafana_foundation_sdk.builders import dashboard
+from grafana_foundation_sdk.builders.statetimeline import Panel as StateTimeline
+from grafana_foundation_sdk.builders.timeseries import Panel as TimeSeries
+from grafana_foundation_sdk.models import common, units
+from grafana_foundation_sdk.models.dashboard import DynamicConfigValue, FieldColorModeId
+
+from tools.dashboards.panels import frame
+from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, Queries
+from tools.dashboards.states import Color, States
+
+MAX_LINES = 10
+"""The lines of a graph that picks among many clients or jobs. The legend has room for this many."""
+
+PAGE_SIZE = 20
+"""The lines of a state timeline on one page."""
+
+COARSE_POINTS = 100
+"""The points of a line whose query reads a series of every client or job. Its cost grows with the number of points."""
+
+_SHORTEST_AXIS = {EXACT: 4, units.Seconds: 0.1, units.PercentUnit: 1, units.OpsPerSecond: 1, units.BytesIEC: 2**20}
+"""The value that an axis reaches at least, by its unit. Grafana would give a line of zeros an axis up to 100."""
+
+
+def graph(
+    title: str,
+    description: str,
+    queries: Queries,
+    *,
+    unit: str = EXACT,
+    limit: float | None = None,
+    colors: Mapping[str, Color] | None = None,
+    is_from_zero: bool = True,
+    is_coarse: bool = False,
+    needs: str = NEEDS_EXPORTER,
+    width: int = 12,
+) -> TimeSeries:
+    """Return a graph of values over time, with a dashed line at ``limit``.
+
+    Series with ``colors`` by their name are parts of a whole, and are stacked. A graph that ``is_coarse`` has
+    ``COARSE_POINTS``.
+    """
+    panel = (
+        TimeSeries()
+        .targets([query.range() for query in frame.targets(queries)])
+        .unit(unit)
+        .axis_soft_max(limit or _SHORTEST_AXIS[unit])
+        .fill_opacity(60 if colors else 0)
+        .stacking(parts.StackingConfig().mode(common.StackingMode.NORMAL if colors else common.StackingMode.NONE))
+        .legend(_legend())
+        .tooltip(parts.VizTooltipOptions().mode(common.TooltipDisplayMode.MULTI).sort(common.SortOrder.DESCENDING))
+    )
+    if unit == EXACT:
+        panel.decimals(0)
+    if is_from_zero:
+        panel.min(0)
+    if is_coarse:
+        panel.max_data_points(COARSE_POINTS)
+    if limit is not None:
+        panel.thresholds(frame.thresholds({BELOW: Color.GOOD, limit: Color.BAD}))
+        panel.thresholds_style(parts.GraphThresholdsStyleConfig().mode(common.GraphThresholdsStyleMode.DASHED))
+    if colors:
+        # Only the first part has a line. A part that is 0 would draw its line, which may be red, on top of the stack.
+        panel.line_width(0)
+        panel.override_by_name(next(iter(colors)), [DynamicConfigValue("custom.lineWidth", 2)])
+        for name, color in colors.items():
+            panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
+    return frame.framed(panel, title, description, needs, width, 8)
+
+
+def ranking_graph(
+    title: str,
+    description: str,
+    queries: Queries,
+    *,
+    unit: str = EXACT,
+    limit: float | None = None,
+    needs: str = NEEDS_EXPORTER,
+) -> TimeSeries:
+    """Return a graph for the lines that ``highest`` picks, with a legend that begins with the highest line."""
+    legend = (
+        _legend()
+        .display_mode(common.LegendDisplayMode.TABLE)
+        .placement(common.LegendPlacement.RIGHT)
+        .calcs(["lastNotNull", "max"])
+        .sort_by("Max")
+        .sort_desc(sort_desc=True)
+    )
+    panel = graph(title, description, queries, unit=unit, limit=limit, is_coarse=True, needs=needs, width=FULL_WIDTH)
+    return panel.legend(legend).height(9)
+
+
+def highest(expr: str, ranking: str, by: str) -> str:
+    """Return the series of ``expr`` that have the labels ``by`` of the ``MAX_LINES`` highest series in ``ranking``.
+
+    ``ranking`` must read ``WHOLE_RANGE``. A ranking at each step would add a line for every series that was ever high.
+    """
+    return f"({expr})\nand on ({by}) topk({MAX_LINES}, {ranking})"
+
+
+def timeline(
+    title: str,
+    description: str,
+    queries: Queries,
+    states: States,
+    *,
+    is_coarse: bool = False,
+    needs: str = NEEDS_EXPORTER,
+    height: int = 8,
+) -> StateTimeline:
+    """Return a line for each series with its states over time, a page at a time."""
+    panel = (
+        StateTimeline()
+        .targets([query.range() for query in frame.targets(queries)])
+        .mappings(frame.value_mappings(frame.by_number(states)))
+        .color_scheme(dashboard.FieldColor().mode(FieldColorModeId.FIXED).fixed_color(Color.UNKNOWN))
+        .show_value(common.VisibilityMode.NEVER)
+        .per_page(PAGE_SIZE)
+        .legend(_legend())
+    )
+    if is_coarse:
+        panel.max_data_points(COARSE_POINTS)
+    return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
+
+
+def _legend() -> parts.VizLegendOptions:
+    return parts.VizLegendOptions().show_legend(show_legend=True).placement(common.LegendPlacement.BOTTOM)

@@ -1,0 +1,1 @@
+"""The panels and queries that several dashboards have, by subject."""

@@ -1,0 +1,118 @@
+"""Queries, columns and panels about agents of either role."""
+
+from __future__ import annotations
+
+from grafana_foundation_sdk.cog.builder import Builder
+from grafana_foundation_sdk.models.dashboard import Panel
+
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
+from tools.dashboards.links import cell, row_link
+from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
+from tools.dashboards.queries import AGENT, OF_REGION, WHOLE_RANGE, single, with_label
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN, VANISHED_CLUSTERS
+from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, Color, current_agent_state, current_state
+
+# Roles
+
+
+def with_role(role: str) -> str:
+    """Return the selected agents that have had this role in the selected time, and so also those that are now dead."""
+    info = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{role}.*"}}'
+    return f"group by ({AGENT}) (last_over_time({info}{WHOLE_RANGE}))"
+
+
+def of_servers(expr: str) -> str:
+    """Return the series of ``expr`` about the selected servers. A variable is not enough, as it can hold any name."""
+    return f"({expr})\nand on ({AGENT}) {with_role('server')}"
+
+
+def of_clients(expr: str) -> str:
+    """Return the series of ``expr`` about the selected clients."""
+    return f"({expr})\nand on ({AGENT}) {with_role('client')}"
+
+
+def with_dashboard(expr: str) -> str:
+    """Return ``expr`` with the dashboard of each agent in a label, as ``AGENT_COLUMN`` needs it.
+
+    The role of an agent that has never answered is not known. The dashboard Exporter says why its polls fail.
+    """
+    agents = {
+        "server": 'nomad_agent_info{role=~".*server.*"}',
+        "client": 'nomad_agent_info{role="client"}',
+        "exporter": "nomad_exporter_agent_info",
+    }
+    named = (with_label(f"group by ({AGENT}) ({series})", "dashboard", name) for name, series in agents.items())
+    dashboards = f"\n  or on ({AGENT}) ".join(named)
+    return f"({expr})\n* on ({AGENT}) group_left (dashboard) (\n  {dashboards}\n)"
+
+
+_AGENT_LINK = row_link("Show the agent", cell("Dashboard"), nomad_cluster="Cluster", server="Agent", client="Agent")
+
+AGENT_COLUMN = Label("Agent", "agent", link=_AGENT_LINK)
+DASHBOARD_COLUMN = Label("Dashboard", "dashboard", width=120, link=_AGENT_LINK)
+
+# Verdicts
+
+
+def verdict_reason(verdict: Question, preferred: str) -> str:
+    """Return the reason of a verdict about each agent, in a label with the name of the verdict.
+
+    If exporters disagree, a reason that ``preferred`` matches wins.
+    """
+    reasons = f'nomad_agent_verdict_reason{{verdict="{verdict}"}}'
+    weighted = f'nomad_agent_verdict_reason{{verdict="{verdict}", {preferred}}} * 2 or {reasons}'
+    return single(f'max by ({AGENT}, {verdict}) (label_replace({weighted}, "{verdict}", "$1", "reason", "(.*)"))')
+
+
+def reason_column(title: str, verdict: Question) -> Label:
+    """Return the column for the result of ``verdict_reason``. The reasons that answer with no have a color."""
+    colors = {
+        str(reason): Color.WARNING
+        for reason, row in VERDICT_REASONS.items()
+        if verdict in row.questions and verdict not in row.yes
+    }
+    return Label(title, verdict, width=170, colors=colors)
+
+
+READY_REASON = verdict_reason(Question.READY, 'reason="ok"')
+"""One exporter may be cut off, so the best evidence counts, as in the alerting rules."""
+
+READY = f"max by ({AGENT}) (nomad_agent_ready {OF_REGION})"
+NOT_READY = f"{READY} == 0"
+
+AGENT_STATE = current_agent_state(AGENT)
+
+NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, label="condition")
+
+VERSION = single(f'max by ({AGENT}, version) (nomad_agent_info{{nomad_region=~"$nomad_region"}})')
+"""The version of each agent, in the label ``version``."""
+
+VERSION_COLUMN = Label("Version", "version", width=100)
+
+RESTART_COUNT = f"max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range])))"
+
+
+def not_ready_since(agents: str) -> Value:
+    """Return a column with the time at which each of the ``agents`` was last seen ready."""
+    return since("nomad_agent_ready", AGENT, agents)
+
+
+def not_ready_table() -> Builder[Panel]:
+    """Return a table of the agents that are not ready, with the reason."""
+    return table(
+        "Agents that are not ready",
+        "docs/troubleshooting.md has the meaning and the remedy of each reason.",
+        [
+            Value("State", with_dashboard(f"{AGENT_STATE}\nand {NOT_READY}"), states=AGENT_STATES),
+            AGENT_COLUMN,
+            CLUSTER_COLUMN,
+            reason_column("Reason", Question.READY),
+            Value("", f"{READY_REASON}\nand on ({AGENT}) {NOT_READY}"),
+            not_ready_since(NOT_READY),
+            DASHBOARD_COLUMN,
+        ],
+        # Within a state, servers come before clients, whose faults they often cause.
+        sort=["State", "Dashboard"],
+        all_clear=AllClear("All monitored agents are ready", f"{READY} unless on () {VANISHED_CLUSTERS}"),
+        height=7,
+    )
