@@ -1,0 +1,137 @@
+"""The options without which Grafana draws a right result in a misleading way. Each test reads every such panel."""
+
+import json
+import re
+
+import pytest
+
+from tests.support.dashboards import FILES, load, panels
+from tools.dashboards.states import Color
+
+BOARDS = {board["uid"]: board for board in map(load, FILES)}
+PANELS = [panel for board in BOARDS.values() for panel in panels(board)]
+
+LAPTOP_PIXELS = 1300
+"""The room in a panel of full width on a screen of 1366 pixels."""
+
+
+def each(kind):
+    selected = [panel for panel in PANELS if panel["type"] == kind]
+    assert selected
+    return pytest.mark.parametrize("panel", selected, ids=lambda panel: panel["title"])
+
+
+def defaults(panel):
+    return panel["fieldConfig"]["defaults"]
+
+
+def overrides(panel):
+    """Return the options of a table by what they apply to, which is mostly the title of a column."""
+    return {
+        override["matcher"]["options"]: {option["id"]: option["value"] for option in override["properties"]}
+        for override in panel["fieldConfig"]["overrides"]
+    }
+
+
+def column_titles(panel):
+    return panel["transformations"][-1]["options"]["renameByName"]
+
+
+def missing_is(color):
+    return {"type": "special", "options": {"match": "null", "result": {"color": color}}}
+
+
+def test_no_panel_reassures_without_data():
+    assert {defaults(panel)["noValue"] for panel in PANELS} == {"No data"}
+
+
+def test_no_count_or_index_is_rounded():
+    assert [panel["title"] for panel in PANELS if '"short"' in json.dumps(panel)] == []
+
+
+@each("stat")
+def test_tile_without_data_is_grey(panel):
+    assert missing_is(Color.UNKNOWN) in defaults(panel)["mappings"]
+
+
+@each("stat")
+def test_title_fits_its_tile(panel):
+    assert 7 * len(panel["title"]) + 50 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+
+
+@each("table")
+def test_empty_cell_has_no_sentence_and_no_color(panel):
+    assert overrides(panel)[".*"]["noValue"] == "–"
+    for options in overrides(panel).values():
+        if "custom.cellOptions" in options:
+            assert missing_is(Color.NONE) in options["mappings"]
+            assert options["thresholds"]["steps"][0]["color"] != Color.GOOD
+
+
+@each("table")
+def test_names_are_plain_text(panel):
+    labels = [title for name, title in column_titles(panel).items() if not name.startswith("Value")]
+
+    assert defaults(panel)["unit"] == "string"
+    assert defaults(panel)["custom"]["cellOptions"] == {"type": "auto"}
+    assert [title for title in labels if "unit" in overrides(panel).get(title, {})] == []
+
+
+@each("table")
+def test_columns_fit_a_laptop(panel):
+    # The summary appears only instead of the labels.
+    columns = [overrides(panel).get(title, {}) for title in column_titles(panel).values() if title != "Summary"]
+    widths = [options.get("custom.width", defaults(panel)["custom"]["minWidth"]) for options in columns]
+
+    assert sum(widths) <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+
+
+@each("table")
+def test_table_that_begins_with_a_state_has_the_worst_first(panel):
+    titles = [title for title in column_titles(panel).values() if title != "Summary"]
+    order = panel["options"].get("sortBy", [])
+
+    assert {key["displayName"] for key in order} <= set(titles)
+    if "custom.cellOptions" in overrides(panel).get(titles[0], {}):
+        assert order[0] == {"displayName": titles[0], "desc": True}
+
+
+@each("table")
+def test_cell_has_at_most_one_link(panel):
+    assert max(len(options.get("links", ())) for options in overrides(panel).values()) <= 1
+
+
+@each("timeseries")
+def test_axis_suits_zeros_counts_and_the_limit(panel):
+    limits = [step["value"] or 0 for step in defaults(panel).get("thresholds", {}).get("steps", ())]
+
+    assert defaults(panel)["custom"]["axisSoftMax"] >= max(limits, default=0)
+    assert defaults(panel)["unit"] != "locale" or defaults(panel)["decimals"] == 0
+
+
+@each("timeseries")
+def test_graph_of_many_series_ranks_them_once_and_has_few_points(panel):
+    text = "\n".join(target["expr"] for target in panel["targets"])
+    _, is_ranked, ranking = text.partition("topk(")
+
+    assert "label_replace" not in text
+    if is_ranked:
+        assert "@ end()" in ranking
+        assert panel["options"]["legend"]["sortDesc"]
+    if is_ranked or re.search(r"nomad_(job_|client_|nomad_job_summary)", text):
+        assert panel["maxDataPoints"] <= 100
+
+
+@pytest.mark.parametrize("uid", BOARDS)
+def test_every_variable_is_used_and_has_a_short_pattern_for_all(uid):
+    variables = BOARDS[uid]["templating"]["list"]
+    used = set(re.findall(r"\$\{?([a-z]\w*)", json.dumps(BOARDS[uid]["panels"])))
+
+    assert {variable["name"] for variable in variables} == used
+    assert {variable.get("allValue") for variable in variables if variable["includeAll"]} <= {".*", ".+"}
+
+
+@pytest.mark.parametrize("role", ["server", "client"])
+def test_every_query_about_agents_checks_their_role(role):
+    for panel in panels(BOARDS[f"nomad-{role}"]):
+        assert all(f'role=~".*{role}.*"' in target["expr"] for target in panel["targets"]), panel["title"]

@@ -1,0 +1,169 @@
+"""What the dashboards' queries return during an outage, and when some or all of the data is missing."""
+
+import pytest
+
+from tests.support import telemetry
+from tests.support.dashboards import assert_results, queries
+from tools.dashboards.fleet import OVERALL_STATES
+
+QUERIES = {query.title.removeprefix("Nomad / "): query for query in queries()}
+
+EAST = 'nomad_cluster="prod", nomad_region="east"'
+WEST = 'nomad_cluster="prod", nomad_region="west"'
+WEB = f'{EAST}, nomad_namespace="shop", nomad_job="web"'
+C1 = 'nomad_cluster="prod", agent="c1"'
+
+HEALTHY = {
+    f'nomad_cluster_state{{{EAST}, state="ok"}}': 1,
+    f"nomad_cluster_nodes{{{EAST}}}": 1,
+    f"nomad_cluster_jobs{{{EAST}}}": 1,
+    f'nomad_job_state{{{EAST}, nomad_job="api", condition="ok"}}': 1,
+}
+
+OVERALL = "Fleet / Clusters, the worst first / A"
+PARTLY_UNKNOWN = {"{}": -1}
+
+
+@pytest.fixture
+def expect(tmp_path):
+    def check(series, results, minute=0):
+        assert_results(series, {QUERIES[title].expr: samples for title, samples in results.items()}, tmp_path, minute)
+
+    return check
+
+
+def summary(text):
+    return {f'{{summary="{text}"}}': -1}
+
+
+def overall(text):
+    return {f"{{{EAST}}}": list(OVERALL_STATES).index(text)}
+
+
+def agent(name, ready, role="client", instance="a"):
+    labels = f'nomad_cluster="prod", agent="{name}", instance="{instance}"'
+    series = {f"nomad_agent_{verdict}{{{labels}}}": ready for verdict in ("live", "ready")}
+    series[f"nomad_exporter_agent_info{{{labels}}}"] = 1
+    series[f"nomad_agent_safe_to_stop{{{labels}}}"] = 1
+    if role:
+        series[f'nomad_agent_info{{{labels}, nomad_region="east", role="{role}"}}'] = 1
+    return series
+
+
+def test_without_any_series_every_panel_says_no_data(expect):
+    tables = [title for title, query in QUERIES.items() if query.columns and title.endswith("/ A")]
+    results = {title: summary("No data") if title in tables else {} for title in QUERIES}
+    results["Cluster / Members as each server sees them / A"] = {}
+    results["Cluster / Leader / A"] = {'{agent="No data"}': -1}
+    results["Exporter / Version / A"] = {'{version="No data"}': -1}
+
+    expect({}, results)
+
+
+def test_healthy_cluster_is_said_to_be_healthy(expect):
+    results = {
+        OVERALL: overall("OK"),
+        "Fleet / Jobs down / A": {"{}": 0},
+        "Fleet / Agents that are not ready / A": summary("All monitored agents are ready"),
+        "Jobs / Jobs that need attention / A": summary("No job needs attention"),
+        "Client / Clients that were not ready / A": {},
+        "Client / Clients that were not ready / B": {"{}": 1},
+    }
+
+    expect(HEALTHY | agent("c1", 1) | {f'nomad_cluster_clients{{{EAST}, state="ready"}}': 1}, results)
+
+
+def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
+    scraped = {"nomad_exporter_build_info": 1}
+    recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}
+
+    expect(scraped, {"Fleet / Firing alerts / A": summary("No data"), "Fleet / Critical alerts / A": {}})
+    expect(scraped | recorded, {"Fleet / Firing alerts / A": summary("No alert is firing")})
+
+
+@pytest.mark.parametrize(
+    ("fault", "shown"),
+    [
+        (f'nomad_job_state{{{WEB}, condition="down"}}', "Jobs down"),
+        (f'nomad_job_state{{{WEB}, condition="starting"}}', "Jobs down"),
+        (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Warning"),
+        (f'nomad_job_state{{{WEB}, condition="unknown"}}', "Partly unknown"),
+        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Warning"),
+        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="critical"}}', "Critical"),
+        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="my-own"}}', "Warning"),
+    ],
+)
+def test_fleet_is_not_green_during_a_fault(expect, fault, shown):
+    expect(HEALTHY | {fault: 1}, {OVERALL: overall(shown)})
+
+
+def test_region_without_data_spoils_a_zero_but_hides_no_problem(expect):
+    series = HEALTHY | {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_job_state{{{WEB}, condition="faulty"}}': 1}
+
+    expect(series, {"Fleet / Jobs down / A": PARTLY_UNKNOWN, "Fleet / Jobs impaired / A": {"{}": 1}})
+
+
+def test_cluster_whose_exporter_is_gone_stays_in_the_fleet(expect):
+    series = {f"nomad_cluster_quorum_size{{{EAST}}}": 2, 'nomad_agent_ready{nomad_cluster="other"}': "1x30"}
+
+    expect(HEALTHY | series, {OVERALL: overall("Unknown"), "Fleet / Agents not ready / A": PARTLY_UNKNOWN}, minute=30)
+
+
+def test_missing_leader_is_named_and_not_replaced_by_that_of_another_cluster(expect):
+    east = HEALTHY | {f"nomad_cluster_has_leader{{{EAST}}}": 0}
+    west = {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_cluster_leader_info{{{WEST}, agent="s1"}}': 1}
+    both = {f'{{{EAST}, agent="prod / east / No leader"}}': 0, f'{{{WEST}, agent="prod / west / s1"}}': 1}
+
+    expect(east, {"Cluster / Leader / A": {f'{{{EAST}, agent="No leader"}}': 0}})
+    expect(east | west, {"Cluster / Leader / A": both})
+
+
+def test_client_is_not_shown_as_a_server_that_is_safe_to_stop(expect):
+    expect(agent("c1", 0), {"Server / Servers / A": summary("No data"), "Server / Servers / D": {}})
+    expect(agent("c1", 1, "server"), {"Server / Servers / D": {f"{{{C1}}}": 0}, "Client / Ready / A": {}})
+
+
+@pytest.mark.parametrize(("role", "dashboard"), [("server", "server"), ("client", "client"), ("", "exporter")])
+def test_agent_links_to_the_dashboard_of_its_role(expect, role, dashboard):
+    expect(agent("c1", 0, role), {"Fleet / Agents that are not ready / A": {f'{{{C1}, dashboard="{dashboard}"}}': 3}})
+
+
+def test_agent_without_a_role_may_be_a_dead_client(expect):
+    expect(agent("c1", 1) | agent("c2", 0, role=""), {"Client / Not ready / A": PARTLY_UNKNOWN})
+
+
+def test_dead_client_is_named_with_the_time_at_which_it_was_last_ready(expect):
+    results = {
+        "Client / Clients, the worst first / C": {f"{{{C1}}}": 120_000},
+        "Client / Clients that were not ready / A": {f"{{{C1}}}": 3},
+    }
+
+    expect(agent("c1", "1 0 1 0 0") | agent("c2", "1x4"), results, minute=4)
+
+
+def test_problem_of_a_job_does_not_begin_again_when_its_condition_changes(expect):
+    series = {
+        f'nomad_job_state{{{WEB}, condition="starting"}}': "_ _ 1 stale",
+        f'nomad_job_state{{{WEB}, condition="down"}}': "_ _ _ 1 1",
+    }
+
+    expect(HEALTHY | series, {"Jobs / Jobs that need attention / D": {f"{{{WEB}}}": 60_000}}, minute=4)
+
+
+def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
+    counts = {("a", "not_live"): 1, ("b", "not_live"): 0, ("b", "ready"): 1}
+    series = {
+        f'nomad_cluster_clients{{{EAST}, instance="{instance}", state="{state}"}}': count
+        for (instance, state), count in counts.items()
+    }
+
+    expect(
+        series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready / A": {f"{{{EAST}}}": 1}}
+    )
+
+
+def test_tasks_of_a_real_client_have_a_value_in_every_column(tmp_path):
+    first, *others = (QUERIES[f"Node / Tasks, the largest first / {letter}"].rows for letter in "ABCD")
+    results = {f"count({other}) / count({first})": {"{}": 1} for other in others}
+
+    assert_results(telemetry.scraped("workloads/client", "c1"), results, tmp_path)
