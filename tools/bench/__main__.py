@@ -9,6 +9,7 @@ import argparse
 import json
 import shutil
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
@@ -18,7 +19,8 @@ from statistics import median
 
 import trustme
 
-from tools.bench import fleet, job_cost, rule_cost, rule_series, serving
+from tests.support import dashboards
+from tools.bench import fleet, job_cost, panel_cost, rule_cost, rule_series, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
@@ -34,6 +36,9 @@ PAGE_SECONDS = 3.0
 """How long each page is requested."""
 
 RULE_FILES = "*.rules.yml"
+
+SLOWEST_PANELS = 5
+"""The rows of the table about panels."""
 
 MARK = "written by make bench. -->\n"
 """The end of what precedes the tables of a page."""
@@ -138,6 +143,27 @@ def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
     return table
 
 
+def measure_panels(repeats: int, other: Path | None) -> Table:
+    """Measure all panels, also those of the dashboards in the folder ``other``, and return the slowest of each set."""
+    file_sets = {"": dashboards.FILES}
+    if other:
+        file_sets[", other dashboards"] = sorted(other.glob("*.json"))
+    demo = panel_cost.record_demo()
+    end = int(time.time())
+    slowest: dict[str, Sequence[Figures]] = {}
+    with rule_cost.running() as prometheus:
+        panel_cost.fill(prometheus, demo, [file for files in file_sets.values() for file in files], end)
+        for suffix, files in file_sets.items():
+            measurements = {
+                title + suffix: partial(panel_cost.measure, prometheus, panel, end)
+                for title, panel in panel_cost.panels_by_title(files).items()
+            }
+            rows = repeat(measurements, repeats).items()
+            by_time = sorted(rows, key=lambda row: median(figures["s"] for figures in row[1]), reverse=True)
+            slowest.update(by_time[:SLOWEST_PANELS])
+    return slowest
+
+
 def _certificates(folder: Path) -> tuple[Path, Path]:
     """Write a CA, and a certificate with its key for all agents; return the files."""
     made, files = trustme.CA(), (folder / "ca.pem", folder / "agent.pem")
@@ -208,9 +234,9 @@ def _build(text: str) -> Path:
     return Path(text)
 
 
-def _rules_folder(text: str) -> Path:
-    if not any(Path(text).glob(RULE_FILES)):
-        raise argparse.ArgumentTypeError(f"must be a folder that contains {RULE_FILES} (got {text})")
+def _folder_with(pattern: str, text: str) -> Path:
+    if not any(Path(text).glob(pattern)):
+        raise argparse.ArgumentTypeError(f"must be a folder that contains {pattern} (got {text})")
     return Path(text)
 
 
@@ -238,12 +264,25 @@ def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return {"Rules": measure_rules(arguments.rule_clients, arguments.repeats, arguments.other_rules)}
 
 
+def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    if not _has("prometheus"):
+        return {}
+    return {"Slowest panels": measure_panels(arguments.repeats, arguments.other_dashboards)}
+
+
 def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     if arguments.only_jobs:
         return _measure_job_tables(arguments)
     if arguments.only_rules:
         return _measure_rule_tables(arguments)
-    return _measure_agent_tables(arguments) | _measure_job_tables(arguments) | _measure_rule_tables(arguments)
+    if arguments.only_panels:
+        return _measure_panel_tables(arguments)
+    return (
+        _measure_agent_tables(arguments)
+        | _measure_job_tables(arguments)
+        | _measure_rule_tables(arguments)
+        | _measure_panel_tables(arguments)
+    )
 
 
 def main() -> None:
@@ -257,8 +296,14 @@ def main() -> None:
     only = parser.add_mutually_exclusive_group()
     only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
     only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")
+    only.add_argument("--only-panels", action="store_true", help="measure only the table about dashboards")
     parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")
-    parser.add_argument("--other-rules", type=_rules_folder, help=f"folder with other rule files, named {RULE_FILES}")
+    parser.add_argument(
+        "--other-rules",
+        type=partial(_folder_with, RULE_FILES),
+        help=f"folder with other rule files, named {RULE_FILES}",
+    )
+    parser.add_argument("--other-dashboards", type=partial(_folder_with, "*.json"), help="folder with other dashboards")
     parser.add_argument("--json", type=Path, help="file for the figures of each repeat")
     parser.add_argument("--write", type=Path, help="page whose tables are replaced")
     arguments = parser.parse_args()
