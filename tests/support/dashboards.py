@@ -86,6 +86,11 @@ def expand(expr: str, variables: Variables) -> str:
     return re.sub(r"\$([a-z_]\w*)", lambda found: variables[found[1]], expr)
 
 
+def expand_to_all(expr: str, times: Variables) -> str:
+    """Return ``expr`` with everything selected. ``times`` has Grafana's own variables, such as ``__range``."""
+    return expand(re.sub(r"\$[a-z]\w*", ".*", expr), times)
+
+
 def select_all(board: Json, prometheus: Prometheus, **fixed: str) -> Variables:
     """Return the variables as Grafana does if all values are selected; ``fixed`` are values chosen by hand."""
     selected = {"__rate_interval": "5s", "__range": "5m", "__interval": "1s", **fixed}
@@ -108,7 +113,7 @@ def assert_results(
     times = {"__range": "1h", "__interval": "1m", "__rate_interval": "2m"}
     cases = [
         {
-            "expr": expand(re.sub(r"\$[a-z]\w*", ".*", expr), times),
+            "expr": expand_to_all(expr, times),
             "eval_time": f"{minute}m",
             "exp_samples": [{"labels": labels, "value": value} for labels, value in samples.items()],
         }

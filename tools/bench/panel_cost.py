@@ -10,7 +10,7 @@ from pathlib import Path
 
 import requests
 
-from tests.support.dashboards import Json, expand, load, panels
+from tests.support.dashboards import Json, expand_to_all, load, panels
 from tests.support.demo import running_demo
 from tests.support.waiting import eventually
 from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures
@@ -113,7 +113,7 @@ def _seconds(prometheus: Prometheus, panel: Json, end: int) -> float:
     variables = {name: f"{seconds:g}s" for name, seconds in times.items()}
     began = time.perf_counter()
     for target in panel["targets"]:
-        query = expand(re.sub(r"\$[a-z]\w*", ".*", target["expr"]), variables)
+        query = expand_to_all(target["expr"], variables)
         if target["instant"]:
             prometheus.get("query", query=query, time=end)
         else:

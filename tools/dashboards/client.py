@@ -40,7 +40,7 @@ WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live[{STEP}]) + 
 """The worst of ``AGENT_STATES`` in each step, for the clients that were not ready for longest."""
 
 ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0)\nand on () max({SHARE_NOT_READY}) == 0'
-"""One line in the state ready if ``WORST_STATE`` has no line, although there are clients."""
+"""One green line for all selected clients, if every one of them was ready for the whole selected time."""
 
 WITHOUT_ROLE = f"nomad_exporter_agent_info unless on ({AGENT}) nomad_agent_info"
 """The agents that have never answered. Any of them may be a dead client."""
@@ -69,7 +69,7 @@ NOW = Row(
         tile(
             "Restarts",
             "Detected restarts of clients in the selected time.",
-            f"sum({of_clients(f'{agents.RESTART_COUNT} {OF_MONITORED}')})",
+            f"sum({of_clients(agents.RESTART_COUNT)})",
             needs=needs.CLIENT,
             width=6,
         ),

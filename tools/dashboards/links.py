@@ -25,7 +25,7 @@ def cell(title: str) -> str:
 
 
 def row_link(title: str, dashboard: str, **columns: str) -> Link:
-    """Return a link for a table. ``columns`` are variables to set, each with the title of the column with its value."""
+    """Return a link for a table. ``client="Node"`` sets the variable ``client`` from the column "Node"."""
     variables = "".join(f"&var-{variable}={cell(column)}" for variable, column in columns.items())
     return Link(title, f"/d/{uid(dashboard)}?{_KEPT}{variables}")
 

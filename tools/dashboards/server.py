@@ -57,7 +57,7 @@ NOW = Row(
                 Value("Safe to stop", of_servers(f"1 - min by ({AGENT}) (nomad_agent_safe_to_stop)"), states=YES_NO),
                 agents.reason_column("Quorum", Question.QUORUM),
                 Value("", of_servers(QUORUM_REASON)),
-                Value("Restarts", of_servers(f"{agents.RESTART_COUNT} {OF_MONITORED}")),
+                Value("Restarts", of_servers(agents.RESTART_COUNT)),
                 agents.VERSION_COLUMN,
                 Value("", of_servers(agents.VERSION)),
             ],

@@ -97,7 +97,7 @@ def ranking_graph(
 
 
 def highest(expr: str, ranking: str, by: str) -> str:
-    """Return the series of ``expr`` that have the labels ``by`` of the ``MAX_LINES`` highest series in ``ranking``.
+    """Limit ``expr`` to the ``MAX_LINES`` highest series of ``ranking``. The labels ``by`` join the two queries.
 
     ``ranking`` must read ``WHOLE_RANGE``. A ranking at each step would add a line for every series that was ever high.
     """

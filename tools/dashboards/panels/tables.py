@@ -26,7 +26,7 @@ _SUMMARY_VALUE = -1
 """The value of the row that stands in for an empty table. It is shown as an empty cell."""
 
 _SINCE_POINTS = 200
-"""The points of the selected time at which a column "Since" looks: one each minute of three hours."""
+"""How many moments the column "Since" checks. In a range of three hours, they are about a minute apart."""
 
 # Widths are in pixels.
 _LAPTOP_WIDTH = 1300
@@ -46,7 +46,7 @@ class Label:
     """A column with the text of a label.
 
     ``width`` is the least width in pixels. The columns without one are for long names, and share the room that the
-    others leave. ``colors`` are by the text.
+    others leave. ``colors`` maps the text of a cell to its color.
     """
 
     title: str

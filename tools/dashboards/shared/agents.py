@@ -8,7 +8,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
-from tools.dashboards.queries import AGENT, OF_REGION, WHOLE_RANGE, single, with_label
+from tools.dashboards.queries import AGENT, OF_MONITORED, OF_REGION, WHOLE_RANGE, single, with_label
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, VANISHED_CLUSTERS
 from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, Color, current_agent_state, current_state
 
@@ -22,7 +22,10 @@ def with_role(role: str) -> str:
 
 
 def of_servers(expr: str) -> str:
-    """Return the series of ``expr`` about the selected servers. A variable is not enough, as it can hold any name."""
+    """Return the series of ``expr`` about the selected servers.
+
+    The query checks the role, because a link can put the name of a client into the variable ``server``.
+    """
     return f"({expr})\nand on ({AGENT}) {with_role('server')}"
 
 
@@ -89,7 +92,7 @@ VERSION = single(f'max by ({AGENT}, version) (nomad_agent_info{{nomad_region=~"$
 
 VERSION_COLUMN = Label("Version", "version", width=100)
 
-RESTART_COUNT = f"max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range])))"
+RESTART_COUNT = f"max by ({AGENT}) (round(increase(nomad_agent_restarts_total[$__range]))) {OF_MONITORED}"
 
 
 def not_ready_since(agents: str) -> Value:
