@@ -16,6 +16,7 @@ import pytest
 
 from tests.support.agents import RecordedAgent, Script, refusing, scripted
 from tests.support.exporter import Exporter, command, environment, running
+from tests.support.namespaces import require_unshare
 from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import PATIENCE, eventually
 
@@ -127,10 +128,9 @@ def dead_agent() -> Iterator[str]:
         yield str(address)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="requires root")
 def test_signal_ends_a_command_that_is_process_1(dead_agent: str) -> None:
     check = command("check", f"--nomad.address={dead_agent}", "--wait=1h", "live")
-    container = ["unshare", "--pid", "--fork", "--kill-child", *check]
+    container = [require_unshare(), "--pid", "--fork", "--kill-child", *check]
     with subprocess.Popen(container, env=environment(), stdout=subprocess.DEVNULL) as process:
         try:
             children = Path(f"/proc/{process.pid}/task/{process.pid}/children")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import sysconfig
@@ -16,6 +15,7 @@ from nomad_exporter import __version__
 from tests.contract.test_documents import links
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import running
+from tests.support.namespaces import require_unshare
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually
 from tools.pythons import SUPPORTED, find_python
@@ -52,9 +52,8 @@ def test_wheel_has_every_file_of_the_exporter() -> None:
 
 def run_in_copy(folder: Path, commands: str) -> str:
     """Run shell commands in a copy of this system with the packages in /package, and return the output."""
-    if os.geteuid():
-        pytest.skip("requires root")
-    command = ["unshare", "--mount", "sh", "-ec", COPY_OF_THE_SYSTEM, str(folder), str(ROOT / "dist"), commands]
+    unshare = require_unshare()
+    command = [unshare, "--mount", "sh", "-ec", COPY_OF_THE_SYSTEM, str(folder), str(ROOT / "dist"), commands]
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=100).stdout
 
 
