@@ -17,15 +17,16 @@ jobs:
       image: python:3.11-bookworm # Debian, whose packages .ci/run installs
       options: --privileged # Some tests call unshare.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # A test installs from this clone, and pip takes minutes to clone a shallow one.
-      - uses: mamba-org/setup-micromamba@v2 # for make actionlint
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3 # for make actionlint
         with:
           init-shell: none
       - run: .ci/run
 
-  # What depends on the version of Python: the unit and contract tests.
+  # The quick tests on every other supported Python, as in `make pythons`.
   python:
     runs-on: ubuntu-latest
     timeout-minutes: 30
@@ -35,7 +36,8 @@ jobs:
         python: ["3.12", "3.13", "3.14"]
     container:
       image: python:${{ matrix.python }}-bookworm
-      options: --privileged # A test calls unshare.
     steps:
-      - uses: actions/checkout@v4
-      - run: make test
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: make unit

@@ -32,7 +32,7 @@ jobs:
       image: python:${{ matrix.python }}-bookworm
       options: --privileged # A test calls unshare.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       # A bound that can be raised becomes a warning on the page of the run.

@@ -27,7 +27,7 @@ jobs:
       image: ${{ steps.names.outputs.image }}
       charts: ${{ steps.names.outputs.charts }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check the tag and derive the names
@@ -69,7 +69,7 @@ jobs:
       - name: Write the checksums
         working-directory: dist
         run: sha256sum nomad* > SHA256SUMS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist
           path: dist
@@ -86,15 +86,15 @@ jobs:
       IMAGE: ${{ needs.build.outputs.image }}
       CHARTS: ${{ needs.build.outputs.charts }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: dist
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
       - name: Log in
         env:
           TOKEN: ${{ github.token }}
@@ -117,7 +117,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: dist
           path: dist
