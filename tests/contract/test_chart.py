@@ -76,3 +76,10 @@ def test_every_value_is_documented_and_in_the_schema() -> None:
 
     assert list(undocumented(VALUES, documented)) == []
     assert set(SCHEMA["properties"]) == {*VALUES, "global", "enabled"}
+
+
+def test_every_template_first_sets_the_defaults() -> None:
+    templates = (CHART / "templates").rglob("[!_]*.*")
+    first_lines = {path.read_text().splitlines()[0] for path in templates}
+
+    assert first_lines == {'{{- include "nomad-exporter.setDefaults" . -}}'}

@@ -374,6 +374,7 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
     "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
     "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),
+    "no region": ({**FLEET, "scrapeConfig": {"enabled": True, "regions": []}}, r"scrapeConfig.regions"),
     "two monitors": (
         {**FLEET, "serviceMonitor": {"enabled": True}, "podMonitor": {"enabled": True}},
         r"enable serviceMonitor or podMonitor, not both",

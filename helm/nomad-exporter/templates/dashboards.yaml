@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.dashboards.enabled }}
 {{- with .Files.Glob "files/*.json" }}
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 {{- if and .Values.serviceMonitor.enabled .Values.podMonitor.enabled }}
 {{- fail "enable serviceMonitor or podMonitor, not both: Prometheus would scrape each exporter twice" }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 {{- /* One replica has no budget: a budget would block the drain of its node. */}}
 {{- if gt (int .Values.replicas) 1 }}
 apiVersion: policy/v1

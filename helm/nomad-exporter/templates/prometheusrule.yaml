@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.prometheusRule.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 {{- with .Values.scrapeConfig }}
 {{- if .enabled }}
 {{- $values := . }}

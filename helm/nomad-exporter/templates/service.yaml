@@ -1,3 +1,4 @@
+{{- include "nomad-exporter.setDefaults" . -}}
 apiVersion: v1
 kind: Service
 metadata:

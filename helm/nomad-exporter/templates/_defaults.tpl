@@ -1,0 +1,43 @@
+{{/*
+`helm upgrade --reuse-values` replaces values.yaml with the values of the installed release, and a template cannot read
+values.yaml as a file. So every value that the first release did not have is repeated here, with the same default.
+
+Do not repeat the older values. If one of them is missing, the user has removed it with `null`.
+*/}}
+{{- define "nomad-exporter.addedValues" -}}
+config:
+  discover: []
+scrapeConfig:
+  enabled: false
+  labels: {}
+  regions: [global]
+  tlsConfig: {}
+  spec: {}
+prometheusRule:
+  runbooks: ""
+  ephemeralNodes:
+    pools: []
+    classes: []
+  alerts: {}
+{{- end }}
+
+{{/* Add the missing values to .Values. Every template calls this first, so that the order of rendering does not matter. */}}
+{{- define "nomad-exporter.setDefaults" -}}
+{{- $defaults := include "nomad-exporter.addedValues" . | fromYaml }}
+{{- include "nomad-exporter.setMissing" (list .Values $defaults) }}
+{{- end }}
+
+{{/*
+Copy the keys that a map lacks from its defaults, at every depth. Call it with a list of the map and the defaults.
+The function `merge` would also replace a user's `false`, 0 or empty list.
+*/}}
+{{- define "nomad-exporter.setMissing" -}}
+{{- $values := index . 0 }}
+{{- range $key, $default := index . 1 }}
+  {{- if not (hasKey $values $key) }}
+    {{- $_ := set $values $key $default }}
+  {{- else if kindIs "map" $default }}
+    {{- include "nomad-exporter.setMissing" (list (get $values $key) $default) }}
+  {{- end }}
+{{- end }}
+{{- end }}
