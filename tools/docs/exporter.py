@@ -122,13 +122,14 @@ def failure_reasons() -> str:
 def verdict_reasons() -> str:
     """Return a section for each reason of a verdict, with the verdicts that it answers."""
     return format_sections(
-        (f"`{reason}`", f"Verdicts: {_statuses(remedy)}.\n\n{_explain(remedy.meaning, remedy.remedy)}")
+        (f"`{reason}`", f"HTTP status: {_statuses(remedy)}.\n\n{_explain(remedy.meaning, remedy.remedy)}")
         for reason, remedy in VERDICT_REASONS.items()
     )
 
 
 def _statuses(remedy: ReasonRow) -> str:
-    return ", ".join(f"{question} {200 if question in remedy.yes else 503}" for question in remedy.questions)
+    statuses = {question: 200 if question in remedy.yes else 503 for question in remedy.questions}
+    return ", ".join(f"{status} at `/health/{question}`" for question, status in statuses.items())
 
 
 def _explain(meaning: str, remedy: str) -> str:
@@ -149,4 +150,5 @@ def paths() -> str:
 
 def limits() -> str:
     """Return a table of the fixed limits."""
-    return format_table(("Limit", "Value", "Beyond"), ((limit.subject, limit.value, limit.beyond) for limit in LIMITS))
+    rows = [(limit.subject, limit.value, limit.beyond) for limit in LIMITS]
+    return format_table(("What is limited", "Limit", "What happens beyond the limit"), rows)

@@ -40,10 +40,10 @@ class Limit:
     beyond: str
 
 
-_INVALID = "left out: `nomad_exporter_poll_invalid_fields`"
-_OMITTED = "left out: `nomad_exporter_poll_omitted_values`"
-_TOO_LARGE = "the poll fails: `too_large`"
-_PROTOCOL = "the poll fails: `protocol`"
+_INVALID = "the value is left out, and counted in `nomad_exporter_poll_invalid_fields`"
+_OMITTED = "the rest is left out, and counted in `nomad_exporter_poll_omitted_values`"
+_TOO_LARGE = "the poll fails with `too_large`"
+_PROTOCOL = "the poll fails with `protocol`"
 
 
 def _body_limit(source: Source[Any]) -> Limit:
@@ -63,21 +63,25 @@ LIMITS = (
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     *(_body_limit(source) for source in ALL_SOURCES),
     Limit(
-        "headers and framing of a response beyond the size of its body",
+        "size of the headers and framing of a response from Nomad",
         format_size(exchange.OVERHEAD_BYTES),
         _PROTOCOL,
     ),
-    Limit("different headers of a response", str(exchange.MAX_HEADERS), _PROTOCOL),
+    Limit("different headers in a response from Nomad", str(exchange.MAX_HEADERS), _PROTOCOL),
     Limit("bytes of a name, ID, address or other text", str(TEXT_LIMIT), _INVALID),
     Limit("characters of a health message", str(health.MESSAGE_LIMIT), "the message is truncated"),
     Limit(
         "servers in a Raft configuration",
         str(raft_configuration.RAFT_SERVERS_LIMIT),
-        f"{_INVALID}; likewise with empty or duplicate IDs or addresses, which Raft refuses",
+        f"{_INVALID}; the same happens if IDs or addresses are empty or duplicate",
     ),
-    Limit("gossip members of one answer", str(members.LISTED_LIMIT), _TOO_LARGE),
-    Limit("gossip members of one agent", str(members.MEMBERS_LIMIT), f"{_OMITTED}; alive members come first"),
-    Limit("regions of these members", str(members.REGIONS_LIMIT), f"`nomad_agent_members` has no others; {_OMITTED}"),
+    Limit("servers in one response to `/v1/agent/members`", str(members.LISTED_LIMIT), _TOO_LARGE),
+    Limit(
+        "servers of that response that are exported",
+        str(members.MEMBERS_LIMIT),
+        f"{_OMITTED}; alive servers are exported first",
+    ),
+    Limit("regions in `nomad_agent_members` of one agent", str(members.REGIONS_LIMIT), _OMITTED),
     Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
     Limit(
         "nodes of a region whose [events are read after a start](nodes.md#after-a-restart-of-the-exporter)",
@@ -88,118 +92,148 @@ LIMITS = (
     Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
     Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
     Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
-    Limit("characters of a job's ID", f"{NAME_LIMIT:,}", "the job is left out: `nomad_cluster_jobs_incomplete`"),
-    Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "the job has no due time"),
-    Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "the job has no due time"),
+    Limit(
+        "characters of a job's ID",
+        f"{NAME_LIMIT:,}",
+        "the job is left out, and `nomad_cluster_jobs_incomplete` says so",
+    ),
+    Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "a missed launch is not detected"),
+    Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "a missed launch is not detected"),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
-    Limit("task drivers of a node", str(DRIVERS_LIMIT), "the unhealthy drivers are exported first"),
+    Limit("task drivers of a node", str(DRIVERS_LIMIT), "the rest is left out; unhealthy drivers are exported first"),
     Limit(
         "lost nodes of a region that discovery polls",
         f"{client_search.MAX_LOST_NODES:,}",
-        "those that were lost first are not",
+        "the nodes that were lost first are not polled",
     ),
     Limit(
         "time for one discovery of a cluster",
         durations.text(discoverer.ROUND_SECONDS),
-        "it fails; the next one goes on",
+        "this discovery fails, and the next discovery continues its work",
     ),
-    Limit("servers of one autopilot answer", str(autopilot.SERVERS_LIMIT), _TOO_LARGE),
-    Limit("unknown stats of one answer", str(agent_self.UNKNOWN_LIMIT), _OMITTED),
-    Limit("unknown stats of one agent whose kind is learned", str(stats.KINDS_LIMIT), "the others count as numbers"),
+    Limit("servers in autopilot's health report", str(autopilot.SERVERS_LIMIT), _TOO_LARGE),
     Limit(
-        "families of unknown stats on one page",
-        str(page.UNKNOWN_LIMIT),
-        "left out: `nomad_exporter_omitted_families`",
+        "statistics in one response that the exporter does not know, as from a newer Nomad",
+        str(agent_self.UNKNOWN_LIMIT),
+        _OMITTED,
     ),
-    Limit("distinct series of one agent in an hour, those without labels apart", str(render.SERIES_PER_HOUR), _OMITTED),
-    Limit("regions of one agent in an hour", str(snapshot.REGIONS_PER_HOUR), "the last one stays in use"),
+    Limit(
+        "unknown statistics of one agent whose type, such as duration, is remembered",
+        str(stats.KINDS_LIMIT),
+        "the others count as numbers",
+    ),
+    Limit(
+        "metrics for unknown statistics in one `/metrics` response",
+        str(page.UNKNOWN_LIMIT),
+        "the rest is left out, and counted in `nomad_exporter_omitted_families`",
+    ),
+    Limit(
+        "distinct series of one agent in an hour, counting only metrics with labels of their own",
+        str(render.SERIES_PER_HOUR),
+        _OMITTED,
+    ),
+    Limit(
+        "different regions that one agent reports in an hour",
+        str(snapshot.REGIONS_PER_HOUR),
+        "the agent keeps the last accepted region",
+    ),
     Limit(
         "log lines about one agent and kind of change in a minute",
         str(log_limits.MAX_LINES),
-        "one line with the number of the others",
+        "one line says how many lines were left out",
     ),
-    Limit("target and headers of a request", format_size(protocol.MAX_HEAD_BYTES), "431, and the connection is closed"),
-    Limit("headers of a request", str(protocol.MAX_HEADERS), "431, and the connection is closed"),
     Limit(
-        "time for a TLS handshake, and for the headers of a request",
+        "size of the URL and headers of a request to the exporter",
+        format_size(protocol.MAX_HEAD_BYTES),
+        "the exporter answers 431, and closes the connection",
+    ),
+    Limit(
+        "number of headers in a request to the exporter",
+        str(protocol.MAX_HEADERS),
+        "the exporter answers 431, and closes the connection",
+    ),
+    Limit(
+        "time that an HTTP client has for its TLS handshake, and for sending its headers",
         durations.text(protocol.Protocol.header_seconds),
         "the connection is closed",
     ),
-    Limit("requests that wait on one connection", str(protocol.MAX_PIPELINED), "the connection is closed"),
     Limit(
-        "time in which a client reads a response",
+        "pipelined requests on one connection to the exporter", str(protocol.MAX_PIPELINED), "the connection is closed"
+    ),
+    Limit(
+        "time that an HTTP client has to read a response",
         durations.text(protocol.Protocol.write_seconds),
         "the connection is closed, unless at most 64 KiB are left",
     ),
     Limit(
-        "large responses that wait for their clients to read them",
+        "large responses that wait for HTTP clients to read them",
         str(protocol.MAX_UNREAD),
         "the connection that has waited longest is closed",
     ),
     Limit(
-        "connections of all clients",
+        "connections to the exporter",
         str(connection_limit.MAX_CONNECTIONS),
-        "the oldest idle connection of the client with the most connections is closed",
+        "the oldest idle connection of the HTTP client with the most connections is closed",
     ),
     Limit(
-        "connections of one client",
+        "connections to the exporter from one HTTP client",
         str(round(connection_limit.MAX_CONNECTIONS * connection_limit.MAX_SHARE)),
-        "the oldest idle connection of this client is closed",
+        "the oldest idle connection of this HTTP client is closed",
     ),
     Limit(
         "share of these connections for `--web.probe-listen-address`, if it is set",
         "a third",
-        "as above, apart from the others",
+        "as above, but only connections to that address are closed",
     ),
-    Limit("parameters in a query", str(responder.MAX_PARAMETERS), "400"),
+    Limit("parameters in a query", str(responder.MAX_PARAMETERS), "the exporter answers 400"),
     Limit(
-        "time that a client waits for a reload",
+        "time that a request to `/-/reload` waits",
         durations.text(management.RELOAD_SECONDS),
-        "503; the reload goes on",
+        "the exporter answers 503, and the reload goes on",
     ),
     Limit(
-        "time for a connection to an agent",
+        "time to connect to an agent",
         f"half of the timeout, or {durations.text(sockets.MIN_CONNECT_SECONDS)} if that is more and the timeout "
         "allows it",
-        "the poll fails: `timeout`",
+        "the poll fails with `timeout`",
     ),
     Limit(
         "mean age of a connection to an agent",
         durations.text(ages.MIN_AGE),
-        "it is replaced; later if the handshakes of all agents would take more than "
+        "the exporter reconnects, but less often if the handshakes with all agents would take more than "
         f"{ages.MAX_SHARE:.0%} of a core".replace("%", " %"),
     ),
     Limit(
         "host names that are looked up at the same time",
         str(resolver.MAX_LOOKUPS),
-        "the poll fails: `dns`",
+        "the poll fails with `dns`",
     ),
     Limit(
         "credential files that are read at the same time",
         str(credentials.MAX_READS),
-        "the last valid content stays in use, or the poll fails: `credentials`",
+        "the last valid content stays in use, or the poll fails with `credentials`",
     ),
-    Limit("polls that run at the same time", f"{timetable.CAPACITY:,}", "the others are late"),
+    Limit("polls that run at the same time", f"{timetable.CAPACITY:,}", "the other polls start late"),
     Limit(
-        "polls that run at the same time, of sources that timed out the last time",
+        "polls that run at the same time, of endpoints that timed out the last time",
         str(timetable.CAPACITY - timetable.RESERVE),
-        "the others are late",
+        "the other polls start late",
     ),
     Limit(
-        "pause between polls of a source that times out",
+        "pause between polls of an endpoint that times out",
         durations.text(backoff.MAX_BACKOFF_SECONDS),
-        "no longer, unless the interval is",
+        "the pause stops growing; a longer configured interval still applies",
     ),
     Limit("new agents whose polls start in a second", str(timetable.RAMP_PER_SECOND // 3), "the others start later"),
     Limit(
-        "open files left to everything but polls",
+        "open files that are reserved for the web server, the log and the configuration",
         str(open_files.RESERVED_FILES),
-        "the poll fails: `internal`",
+        "a poll that would need one of these files fails with `internal`",
     ),
     Limit(
         "log lines about one internal error",
         f"1 in {repeats.QUIET_SECONDS:g} s",
-        "the next line has the number of the others",
+        "the next line says how many lines were left out",
     ),
     Limit(
         "log lines that wait to be written",
