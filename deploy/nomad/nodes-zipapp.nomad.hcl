@@ -1,4 +1,5 @@
-# nodes.nomad.hcl without Docker: the zipapp, which needs Python 3.11 to 3.14 as /usr/bin/python3 on every client.
+# The same job as nodes.nomad.hcl, without Docker. If your cluster has ACLs, see the top of that file.
+# It runs the exporter's single file (a zipapp), so every client needs Python 3.11 to 3.14 as /usr/bin/python3.
 
 variable "zipapp" {
   description = "URL of nomad-exporter-…-linux-….pyz, which `make dist` builds"
@@ -19,7 +20,8 @@ job "nomad-exporter" {
       port "http" { static = 9441 }
     }
 
-    # A system job is not rescheduled, so by default its third failure in half an hour would be final.
+    # Keep restarting the task. By default, Nomad gives up at the third failure in half an hour,
+    # and it does not reschedule a system job.
     restart {
       mode     = "delay"
       interval = "1m"
@@ -36,7 +38,7 @@ job "nomad-exporter" {
         interval = "5s"
         timeout  = "2s"
 
-        # Replace an exporter that hangs. No state of an agent fails this check.
+        # Restart an exporter that hangs. The check is about the exporter, so an unhealthy agent does not fail it.
         check_restart {
           limit = 6
           grace = "1m"
@@ -59,13 +61,15 @@ job "nomad-exporter" {
       }
 
       env {
-        # The zipapp unpacks itself at its first start.
+        # The zipapp unpacks itself into this directory at its first start.
         SHIV_ROOT = "${NOMAD_TASK_DIR}"
 
-        # Nomad sets this since 1.10.3, but only with a token in another variable.
+        # The socket of the task API, through which the exporter polls the local agent.
+        # Nomad 1.10.3 and later set this variable only for a task that has its token in the environment, too.
         NOMAD_UNIX_ADDR = "unix://${NOMAD_SECRETS_DIR}/api.sock"
       }
 
+      # The exporter uses the task's workload identity as its token.
       identity {
         file = true
       }

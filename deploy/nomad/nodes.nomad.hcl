@@ -1,5 +1,6 @@
-# An exporter on every client, which monitors the agent of its node. It finds the agent by itself.
-# With ACLs, apply policy.hcl first: nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter policy.hcl
+# Runs an exporter on every client. Each exporter monitors the agent of its own node.
+# If your cluster has ACLs, attach the read-only policy to this job first:
+#   nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter policy.hcl
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:0.1.0"
@@ -11,11 +12,12 @@ job "nomad-exporter" {
 
   group "exporter" {
     network {
-      # The same port on every node, so that the label instance stays the same.
+      # A static port keeps Prometheus' instance label the same when an allocation is replaced.
       port "http" { static = 9441 }
     }
 
-    # A system job is not rescheduled, so by default its third failure in half an hour would be final.
+    # Keep restarting the task. By default, Nomad gives up at the third failure in half an hour,
+    # and it does not reschedule a system job.
     restart {
       mode     = "delay"
       interval = "1m"
@@ -32,7 +34,7 @@ job "nomad-exporter" {
         interval = "5s"
         timeout  = "2s"
 
-        # Replace an exporter that hangs. No state of an agent fails this check.
+        # Restart an exporter that hangs. The check is about the exporter, so an unhealthy agent does not fail it.
         check_restart {
           limit = 6
           grace = "1m"
@@ -48,11 +50,13 @@ job "nomad-exporter" {
         ports = ["http"]
       }
 
-      # The task API and the token for it. Nomad sets the variable itself since 1.10.3, but only with a token in another.
+      # The socket of the task API, through which the exporter polls the local agent.
+      # Nomad 1.10.3 and later set this variable only for a task that has its token in the environment, too.
       env {
         NOMAD_UNIX_ADDR = "unix://${NOMAD_SECRETS_DIR}/api.sock"
       }
 
+      # The exporter uses the task's workload identity as its token.
       identity {
         file = true
       }

@@ -1,4 +1,5 @@
-# servers.nomad.hcl without Docker: the zipapp, which needs Python 3.11 to 3.14 as /usr/bin/python3.
+# The same job as servers.nomad.hcl, without Docker. The top of that file says what to prepare.
+# It runs the exporter's single file (a zipapp), so the clients need Python 3.11 to 3.14 as /usr/bin/python3.
 
 variable "zipapp" {
   description = "URL of nomad-exporter-…-linux-….pyz, which `make dist` builds"
@@ -34,7 +35,7 @@ job "nomad-exporter-servers" {
         interval = "5s"
         timeout  = "2s"
 
-        # Replace an exporter that hangs. No state of an agent fails this check.
+        # Restart an exporter that hangs. The check is about the exporter, so an unhealthy agent does not fail it.
         check_restart {
           limit = 6
           grace = "1m"
@@ -60,7 +61,7 @@ job "nomad-exporter-servers" {
         NOMAD_EXPORTER_CONFIG_FILE        = "${NOMAD_TASK_DIR}/fleet.yml"
         NOMAD_EXPORTER_WEB_LISTEN_ADDRESS = ":${NOMAD_PORT_http}"
 
-        # The zipapp unpacks itself at its first start.
+        # The zipapp unpacks itself into this directory at its first start.
         SHIV_ROOT = "${NOMAD_TASK_DIR}"
       }
 
@@ -73,21 +74,24 @@ job "nomad-exporter-servers" {
             token_file: ../secrets/token
             #jobs_token_file: ../secrets/jobs-token
           poll: {jobs: true}
-          # Any server, and another in case the first is down at the start. Only the allowed network receives the token.
+          # Set the addresses of any two servers. The second is a fallback in case the first is down.
+          # Set allow to the network of your servers. Discovered servers outside it are not contacted.
           discover:
             - {address: "http://10.0.0.1:4646", allow: [10.0.0.0/24], servers_only: true}
             - {address: "http://10.0.0.2:4646", allow: [10.0.0.0/24], servers_only: true}
         YAML
       }
 
-      # Without ACLs, remove this template, and defaults above.
+      # If your cluster has no ACLs, remove this template, and the line with token_file above.
+      # If no key is left under defaults, remove defaults, too.
       template {
         destination = "secrets/token"
         change_mode = "noop" # The exporter reads a changed token by itself.
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .token }}{{ end }}"
       }
 
-      # For deployments and schedules, store a token with jobs-policy.hcl as jobs_token in the same variable.
+      # With ACLs, monitoring deployments and periodic schedules needs a second token, with jobs-policy.hcl.
+      # Store that token in the same Nomad variable, under the key jobs_token.
       # Then uncomment this template, and jobs_token_file above.
       #template {
       #  destination = "secrets/jobs-token"

@@ -1,5 +1,7 @@
-# A pair of exporters, each of which discovers all servers and so knows whether one can be stopped.
-# With ACLs, store a token with policy.hcl first: nomad var put nomad/jobs/nomad-exporter-servers token=…
+# Runs two exporters. Each monitors all servers and the state of your jobs, and tells whether a server is safe to stop.
+# Before you run this job, set the addresses and the network of your servers in the first template below.
+# If your cluster has ACLs, also create a token with policy.hcl, and store the token in a Nomad variable:
+#   nomad var put nomad/jobs/nomad-exporter-servers token=SECRET_ID
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:0.1.0"
@@ -29,7 +31,7 @@ job "nomad-exporter-servers" {
         interval = "5s"
         timeout  = "2s"
 
-        # Replace an exporter that hangs. No state of an agent fails this check.
+        # Restart an exporter that hangs. The check is about the exporter, so an unhealthy agent does not fail it.
         check_restart {
           limit = 6
           grace = "1m"
@@ -58,21 +60,24 @@ job "nomad-exporter-servers" {
             token_file: ../secrets/token
             #jobs_token_file: ../secrets/jobs-token
           poll: {jobs: true}
-          # Any server, and another in case the first is down at the start. Only the allowed network receives the token.
+          # Set the addresses of any two servers. The second is a fallback in case the first is down.
+          # Set allow to the network of your servers. Discovered servers outside it are not contacted.
           discover:
             - {address: "http://10.0.0.1:4646", allow: [10.0.0.0/24], servers_only: true}
             - {address: "http://10.0.0.2:4646", allow: [10.0.0.0/24], servers_only: true}
         YAML
       }
 
-      # Without ACLs, remove this template, and defaults above.
+      # If your cluster has no ACLs, remove this template, and the line with token_file above.
+      # If no key is left under defaults, remove defaults, too.
       template {
         destination = "secrets/token"
         change_mode = "noop" # The exporter reads a changed token by itself.
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .token }}{{ end }}"
       }
 
-      # For deployments and schedules, store a token with jobs-policy.hcl as jobs_token in the same variable.
+      # With ACLs, monitoring deployments and periodic schedules needs a second token, with jobs-policy.hcl.
+      # Store that token in the same Nomad variable, under the key jobs_token.
       # Then uncomment this template, and jobs_token_file above.
       #template {
       #  destination = "secrets/jobs-token"

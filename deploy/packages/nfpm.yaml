@@ -1,4 +1,4 @@
-# The deb and the rpm. build/packages is made by `make dist`, which also sets the variables.
+# The contents of the deb and rpm packages. `make dist` creates build/packages and sets the variables of this file.
 name: nomad-exporter
 version: ${VERSION}
 arch: ${ARCH}
@@ -21,7 +21,8 @@ contents:
   - {src: build/packages/help/zsh, dst: /usr/share/zsh/site-functions/_nomad-exporter, packager: rpm}
   - {dst: /usr/share/doc/nomad-exporter, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/nomad-exporter/copyright}
-  # The manual and all that it links, laid out as in a checkout; MANIFEST.in has the same.
+  # The manual and the files that it links, laid out as in a checkout so that the links work.
+  # Keep this list in step with MANIFEST.in.
   - {src: CHANGELOG.md, dst: /usr/share/doc/nomad-exporter/CHANGELOG.md}
   - {src: CONTRIBUTING.md, dst: /usr/share/doc/nomad-exporter/CONTRIBUTING.md}
   - {src: Dockerfile, dst: /usr/share/doc/nomad-exporter/Dockerfile}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# After an installation or an upgrade.
+# Runs after an installation or an upgrade.
 set -e
 /usr/bin/python3 -m compileall -q /usr/lib/nomad-exporter
 if [ -d /run/systemd/system ]; then
