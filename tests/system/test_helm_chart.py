@@ -156,6 +156,13 @@ def test_pod_of_the_test_is_deleted_if_helm_reads_its_log_first(program: str, mo
     assert pod["metadata"]["annotations"]["helm.sh/hook-delete-policy"] == f"before-hook-creation{more}"
 
 
+@each_helm
+def test_pod_of_the_test_can_be_left_out(program: str) -> None:
+    found = manifests(template(program, FLEET, "--skip-tests").stdout)
+
+    assert {manifest["kind"] for manifest in found} == {"ConfigMap", "Deployment", "Service"}
+
+
 def test_pods_are_restricted() -> None:
     for pod in pods([*render(FLEET).values()]):
         [container] = pod["containers"]
@@ -237,6 +244,16 @@ def test_token_for_all_agents_is_refused():
     values = {**FLEET, "scrapeConfig": {"enabled": True, "spec": {"authorization": {"credentials": {"key": "token"}}}}}
 
     assert "Prometheus would send it to every agent" in template("helm4", values).stderr
+
+
+def test_empty_token_replaces_that_of_the_scrape_class() -> None:
+    found = render(EVERYTHING)
+    secret = found["Secret"]
+    authorization = {"credentials": {"name": secret["metadata"]["name"], "key": "token"}}
+
+    assert secret["data"] == {"token": ""}
+    assert [item["spec"]["authorization"] for item in found["List"]["items"]] == [authorization] * 4
+    assert "Secret" not in render(FLEET)
 
 
 WIKI = "https://wiki.example.org/$1"

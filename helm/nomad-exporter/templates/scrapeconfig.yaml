@@ -9,7 +9,7 @@
 {{- fail (printf "scrapeConfig.spec.%s: the chart sets this field; TLS belongs in scrapeConfig.tlsConfig" $key) }}
 {{- end }}
 {{- $exporter := printf "http://%s.%s.svc:9441" (include "nomad-exporter.fullname" $) $.Release.Namespace }}
-{{- /* One for each name in a certificate. */}}
+{{- /* Each role in each region has its own name in the certificates, so it needs its own ScrapeConfig. */}}
 apiVersion: v1
 kind: List
 items:
@@ -23,6 +23,11 @@ items:
     spec:
       httpSDConfigs:
         - url: {{ printf "%s/sd?role=%s" $exporter $role | quote }}
+      {{- /* Replaces the token of the scrape class. The operator would fill in an authorization without credentials. */}}
+      authorization:
+        credentials:
+          name: {{ printf "%s-empty-token" (include "nomad-exporter.fullname" $) | quote }}
+          key: token
       tlsConfig:
         {{- merge (deepCopy $values.tlsConfig) (dict "serverName" (printf "%s.%s.nomad" $role $region)) | toYaml | nindent 8 }}
       relabelings:
