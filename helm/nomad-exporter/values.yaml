@@ -1,8 +1,10 @@
-# The comments are the descriptions in the README, which `make docs` writes.
+# `make docs` copies the comments of this file into the table of values in the README.
+# When you add a value to the chart, repeat its default in templates/_defaults.tpl.
 
 # What to monitor
 
-# The exporter's configuration file; its keys are those of [the exporter](../../docs/configuration.md#many-agents). A change is applied without a restart.
+# Content of the exporter's [configuration file](../../docs/configuration.md#many-agents).
+# The exporter applies a change without a restart.
 config:
   defaults: {}
   #  cluster: production
@@ -13,10 +15,12 @@ config:
   agents: []
   #  - {name: server-1, address: "https://10.0.0.1:4646"}
 
-# Names of Secrets with tokens, CAs and certificates, mounted as the folders `/secrets/NAME`. Changed files are read again.
+# Names of the Secrets that hold your tokens, CAs and certificates. Each is mounted as the folder `/secrets/NAME`.
+# The exporter reads a file again when it changes.
 secrets: []
 
-# Name of a Secret with the configuration file under the key `nomad-exporter.yml`, in place of `config`; for a file with passwords.
+# Name of a Secret that holds the configuration file under the key `nomad-exporter.yml`.
+# Use it instead of `config` if the file contains passwords.
 configSecret: ""
 
 # Prometheus and Grafana
@@ -24,67 +28,73 @@ configSecret: ""
 serviceMonitor:
   # Create a ServiceMonitor for the Prometheus operator.
   enabled: false
-  # Labels by which the operator selects it, such as `{release: kube-prometheus-stack}`.
+  # Labels by which the operator selects the ServiceMonitor, such as `{release: kube-prometheus-stack}`.
   labels: {}
-  # More fields of the endpoint, such as `interval` and `metricRelabelings`.
+  # Additional fields of the ServiceMonitor's endpoint, such as `interval` and `metricRelabelings`.
   endpoint: {}
 
 podMonitor:
-  # Create a PodMonitor instead.
+  # Create a PodMonitor instead of a ServiceMonitor. The chart refuses to create both.
   enabled: false
-  # Labels by which the operator selects it.
+  # Labels by which the operator selects the PodMonitor.
   labels: {}
-  # More fields of the endpoint.
+  # Additional fields of the PodMonitor's endpoint.
   endpoint: {}
 
-# Annotations of the Pods, such as `{prometheus.io/scrape: "true", prometheus.io/port: "9441"}` for a Prometheus that selects Pods by them.
+# Annotations of the Pods.
+# If your Prometheus selects Pods by annotations, set `{prometheus.io/scrape: "true", prometheus.io/port: "9441"}`.
 podAnnotations: {}
 
 scrapeConfig:
-  # Create ScrapeConfigs that lead Prometheus to [Nomad's own telemetry](#jobs-and-nodes) on every agent.
+  # Create ScrapeConfigs, so that Prometheus scrapes [Nomad's own telemetry](#jobs-and-nodes) from every agent.
+  # The chart also creates a Secret with an empty token, which replaces the token of a [scrape class](#scrape-classes).
   enabled: false
-  # Labels by which the operator selects them.
+  # Labels by which the operator selects the ScrapeConfigs.
   labels: {}
-  # With TLS, all regions of the agents, as in the names of their certificates.
+  # Nomad regions of the agents. The list must not be empty.
+  # If the agents use TLS, list every region, because the region is part of the name in their certificates.
   regions: [global]
-  # With TLS, `ca`, `cert` and `keySecret` as in a ScrapeConfig; `serverName` is that of each role by default.
+  # TLS settings of the ScrapeConfigs. If the agents use TLS, set `ca`, `cert` and `keySecret`.
+  # The default `serverName` is `server.REGION.nomad` for servers and `client.REGION.nomad` for clients.
   tlsConfig: {}
-  # More fields, such as `scrapeInterval` and `metricRelabelings`. Credentials are refused: every agent would receive them.
+  # Additional fields of the ScrapeConfigs, such as `scrapeInterval` and `metricRelabelings`.
+  # The chart refuses credentials here, because Prometheus would send them to every agent.
   spec: {}
 
 prometheusRule:
   # Create a PrometheusRule with [the project's alerts](../../docs/runbooks.md).
   enabled: false
-  # Labels by which the operator selects it.
+  # Labels by which the operator selects the PrometheusRule.
   labels: {}
-  # Address of the runbooks in the links of all alerts, such as `https://wiki.example.org/nomad`; that of the rules if empty.
+  # URL of the runbooks that the alerts link to, such as `https://wiki.example.org/nomad`.
+  # If it is empty, the alerts keep the links from the rule files.
   runbooks: ""
   ephemeralNodes:
     # Names of the node pools whose machines are [expected to vanish](#spot-and-autoscaled-clients), such as `[spot]`.
     pools: []
     # Names of the node classes whose machines are expected to vanish.
     classes: []
-  # [Changes of alerts](#alerts) by the name of the alert.
+  # [Changes to individual alerts](#alerts). Each key is the name of an alert.
   alerts: {}
   #  NomadVersionSkew: {enabled: false}
   #  NomadExporterDown: {labels: {team: platform}, critical: {for: 5m}}
 
 dashboards:
-  # Create a ConfigMap for each dashboard, for the sidecar of Grafana's chart.
+  # Create a ConfigMap for each dashboard. The dashboard sidecar of Grafana's chart loads these ConfigMaps.
   enabled: false
-  # Labels by which the sidecar selects them.
+  # Labels by which the sidecar selects the ConfigMaps.
   labels: {grafana_dashboard: "1"}
-  # Annotations, such as `{grafana_folder: Nomad}`.
+  # Annotations of the ConfigMaps, such as `{grafana_folder: Nomad}`.
   annotations: {}
 
 # Container
 
 image:
-  # Image, with your registry.
+  # Name of the image, including your registry.
   repository: nomad-exporter
-  # Tag; the version of the exporter if empty.
+  # Tag of the image. If it is empty, the chart uses its `appVersion`.
   tag: ""
-  # Digest, such as `sha256:…`; takes precedence over the tag.
+  # Digest of the image, such as `sha256:…`. A digest takes precedence over the tag.
   digest: ""
   # When to pull the image.
   pullPolicy: IfNotPresent
@@ -92,26 +102,28 @@ image:
 # Secrets with the credentials of the registry, such as `[{name: registry}]`.
 imagePullSecrets: []
 
-# More flags, such as `--log.level=debug` and `--web.enable-lifecycle`.
+# Additional flags of the exporter, such as `--log.level=debug` and `--web.enable-lifecycle`.
 extraArgs: []
 
-# More environment variables, as in a container.
+# Additional environment variables, in the format of a container's `env`.
 extraEnv: []
 
-# More volumes, as in a Pod.
+# Additional volumes, in the format of a Pod's `volumes`.
 extraVolumes: []
 
-# Mounts of these volumes, as in a container.
+# Mounts of the additional volumes, in the format of a container's `volumeMounts`.
 extraVolumeMounts: []
 
-# More containers, such as a proxy that authenticates.
+# Additional containers in the exporter's Pod, such as an authenticating proxy.
 extraContainers: []
 
-# CPU and memory, as in a container. An exporter of one agent uses 45 MB.
+# CPU and memory of the exporter's container.
+# An exporter that monitors 200 clients [uses about 55 MB and 0.07 cores](../../docs/performance.md).
 resources:
   requests: {cpu: 10m, memory: 64Mi}
 
-# Security context of the container. With that of the Pod, it satisfies the Pod Security Standard `restricted`.
+# Security context of the container.
+# The defaults of this value and of `podSecurityContext` satisfy the Pod Security Standard `restricted`.
 securityContext:
   allowPrivilegeEscalation: false
   capabilities: {drop: [ALL]}
@@ -124,19 +136,20 @@ podSecurityContext:
 
 # Scheduling
 
-# Number of exporters; 2 for a [pair](../../docs/install.md#which-layout), of which each polls every agent.
+# Number of exporters. Set 2 for [a redundant pair](../../docs/install.md#which-layout).
+# Each exporter polls every agent.
 replicas: 1
 
-# Spread of a pair over nodes or zones, as in a Pod; the label selector is added.
+# Constraints that spread the Pods over Kubernetes nodes or zones. The chart adds the `labelSelector`.
 topologySpreadConstraints: []
 
-# Labels of the nodes to run on.
+# Labels of the Kubernetes nodes on which the Pods may run.
 nodeSelector: {}
 
-# Tolerations, as in a Pod.
+# Tolerations of the Pods.
 tolerations: []
 
-# Affinity, as in a Pod.
+# Affinity rules of the Pods.
 affinity: {}
 
 # Priority class of the Pods.
@@ -151,18 +164,19 @@ service:
   annotations: {}
 
 networkPolicy:
-  # Restrict who may connect to the exporter. What the exporter may connect to stays open.
+  # Create a NetworkPolicy that restricts who may connect to the exporter. Outgoing connections are not restricted.
   enabled: false
-  # Peers that may connect, as in a NetworkPolicy; every Pod of the namespace by default.
+  # Peers that may connect, in the format of a NetworkPolicy's `from`.
+  # The default admits every Pod in the release's namespace. If Prometheus runs in another namespace, add it here.
   from: [{podSelector: {}}]
 
 # Names and labels
 
-# Full name of the objects, in place of one made from the name of the release.
+# Name of the Kubernetes objects. If it is empty, the chart derives the name from the name of the release.
 fullnameOverride: ""
 
-# Labels of every object.
+# Additional labels of every object except the Pod of `helm test`.
 commonLabels: {}
 
-# More labels of the Pods.
+# Additional labels of the exporter's Pods.
 podLabels: {}
