@@ -46,7 +46,7 @@ def control_page(runner: IncidentRunner, exporter: str = "") -> Application:
     """Return the application of the control page; ``exporter`` is the URL of the exporter.
 
     ``GET /`` lists the agents, with buttons for faults and incidents in a browser; ``GET /incidents`` lists the
-    incidents. ``POST /AGENT/FAULT`` injects a fault, such as ``/s1.global/kill``. ``POST /incidents/NAME`` runs an
+    incidents. ``POST /AGENT/FAULT`` injects a fault, such as ``/s1/kill``. ``POST /incidents/NAME`` runs an
     incident, ``POST /incidents/NAME/N`` only its step N. ``GET /jobs`` lists the jobs of the first region, and
     ``POST /jobs/FAULT`` breaks or repairs them.
     """
@@ -87,11 +87,26 @@ def _find_action(runner: IncidentRunner, target: str, action_name: str = "", ste
         return _find_incident_action(runner, action_name, step)
     if target == "jobs":
         return _find_job_action(runner, action_name)
-    if target not in runner.agents:
-        raise NotFound(f"no agent named {target!r}; use one of {', '.join(runner.agents)}")
+    agent = _find_agent(runner, target)
     if action_name not in FAULTS:
         raise NotFound(f"no fault named {action_name!r}; use one of {', '.join(FAULTS)}")
-    return partial(_inject_fault, runner, target, action_name)
+    return partial(_inject_fault, runner, agent, action_name)
+
+
+def _find_agent(runner: IncidentRunner, name: str) -> str:
+    """Return the full name of an agent. Raises NotFound.
+
+    A server's name may omit the region, as the exporter's name does, unless several regions have such a server.
+    """
+    agents = runner.agents
+    if name in agents:
+        return name
+    matches = [agent.name for agent in agents.values() if agent.setup.name == name]
+    if not matches:
+        raise NotFound(f"no agent named {name!r}; use one of {', '.join(agents)}")
+    if len(matches) > 1:
+        raise NotFound(f"several regions have a server named {name!r}; use one of {', '.join(matches)}")
+    return matches[0]
 
 
 def _find_job_action(runner: IncidentRunner, name: str) -> Action:

@@ -50,15 +50,28 @@ def test_browser_gets_page_with_security_headers() -> None:
     run_with_harness(scenario)
 
 
-def test_fault_returns_line_of_agent() -> None:
+@pytest.mark.parametrize("name", ["s2", "s2.global"])
+def test_fault_returns_line_of_agent(name: str) -> None:
     async def scenario(harness: SimHarness) -> None:
-        reply = await harness.ask("POST", "/s2.global/kill")
+        reply = await harness.ask("POST", f"/{name}/kill")
 
         assert reply.status == 200
         assert reply.text.split()[:3] == ["s2.global", "server", "dead"]
         assert harness.cluster.world.agents["s2.global"].state is State.DEAD
 
     run_with_harness(scenario)
+
+
+def test_name_that_several_regions_use_needs_its_region() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        reply = await harness.ask("POST", "/s2/kill")
+
+        assert reply.status == 404
+        assert reply.text == "several regions have a server named 's2'; use one of s2.east, s2.west\n"
+        assert all(agent.is_running for agent in harness.cluster.world.agents.values())
+        assert (await harness.ask("POST", "/s2.west/kill")).status == 200
+
+    run_with_harness(scenario, regions=2)
 
 
 def test_job_is_broken_and_repaired() -> None:
