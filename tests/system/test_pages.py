@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser
+from playwright.sync_api import Browser, Locator
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.jobs.model import Capability
@@ -21,7 +22,9 @@ from tests.support.pages import NOW, get
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
 from tests.support.waiting import eventually
 
-WIDE, NARROW = 1400, 390
+WIDE = 1400
+TABLET = 800
+NARROW = 360
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -41,7 +44,25 @@ def chromium() -> Iterator[Browser]:
         yield started
 
 
-@pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (NARROW, "dark")])
+def boxes(elements: Locator) -> list[dict[str, float]]:
+    """Return where the elements are drawn, by ``top``, ``bottom`` and the other keys of a DOMRect."""
+    return list(elements.evaluate_all("all => all.map(each => each.getBoundingClientRect().toJSON())"))
+
+
+def labels(row: Locator) -> list[str]:
+    """Return the label that is drawn before each visible cell, or ``none`` for a cell without a label."""
+    contents = row.locator("td:visible").evaluate_all("all => all.map(td => getComputedStyle(td, '::before').content)")
+    return [content.strip('"') for content in contents]
+
+
+def assert_one_cell_per_line(table: Locator) -> None:
+    cells = boxes(table.locator("th:visible, td:visible"))
+    assert len(cells) > 1
+    for cell, following in pairwise(cells):
+        assert cell["bottom"] <= following["top"]
+
+
+@pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (TABLET, "light"), (NARROW, "dark")])
 @pytest.mark.parametrize("path", ["/", "/?agent=s1", "/reasons", "/runbooks"])
 def test_page_is_accessible_fits_and_asks_for_nothing(
     demo: Demo, chromium: Browser, path: str, width: int, scheme: ColorScheme
@@ -58,6 +79,63 @@ def test_headline_is_the_news_of_the_cluster_and_the_title_of_the_tab(demo: Demo
         news = "✖ Cluster global has no quorum: s1, s2 do not respond"
         assert page.page.get_by_role("heading", level=1).inner_text() == news
         assert page.page.title() == news
+
+
+def test_phone_shows_the_headline_before_any_link(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
+        [headline] = boxes(page.page.get_by_role("heading", level=1))
+
+        assert headline["bottom"] <= min(link["top"] for link in boxes(page.page.get_by_role("link")))
+        assert page.page.get_by_role("link", name="Runbooks").is_visible()
+
+
+@pytest.mark.parametrize("name", ["Clusters", "Agents", "Recent changes"])
+def test_phone_separates_and_labels_the_cells(demo: Demo, chromium: Browser, name: str) -> None:
+    with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
+        table = page.page.get_by_role("table", name=name)
+
+        assert_one_cell_per_line(table)
+        assert "none" not in labels(table.locator("tr:has(th[scope=row])"))
+
+
+def test_phone_separates_the_cells_of_jobs_and_nodes(chromium: Browser, tmp_path: Path) -> None:
+    sites = {"Jobs": site_with(read(given_up("shop/payments"))), "Nodes": site_with_nodes(down("c1"))}
+    for name, site in sites.items():
+        file = tmp_path / f"{name}.html"
+        file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
+
+        with opened(chromium, file.as_uri(), NARROW) as page:
+            assert_one_cell_per_line(page.page.get_by_role("table", name=name))
+
+
+def test_phone_keeps_the_headers_of_the_table_of_alerts(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.exporter}/runbooks", NARROW) as page:
+        row = page.page.locator("tr", has_text="NomadQuorumLost")
+
+        assert labels(row) == ["Alert", "Severity", "Fires after", "Resolves after"]
+
+
+@pytest.mark.parametrize("width", [WIDE, TABLET, NARROW])
+def test_table_of_alerts_keeps_each_name_on_one_line(demo: Demo, chromium: Browser, width: int) -> None:
+    with opened(chromium, f"{demo.exporter}/runbooks", width) as page:
+        names = page.page.locator("td[data-label=Alert] code")
+
+        assert set(names.evaluate_all("all => all.map(name => name.getClientRects().length)")) == {1}
+
+
+def test_filters_are_below_the_heading_of_the_agents(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
+        [heading] = boxes(page.page.get_by_role("heading", name="Agents", exact=True))
+        [states] = boxes(page.page.get_by_role("navigation", name="State"))
+
+        assert heading["bottom"] <= states["top"]
+
+
+def test_remedy_links_the_recovery_guide_by_its_title(demo: Demo, chromium: Browser) -> None:
+    with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
+        link = page.page.get_by_role("table", name="Clusters").get_by_role("link", name="outage recovery guide")
+
+        assert link.get_attribute("href") == OUTAGE_RECOVERY_GUIDE
 
 
 def test_last_hour_has_a_text_alternative(demo: Demo, chromium: Browser) -> None:

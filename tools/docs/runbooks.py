@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os.path
 import re
+from itertools import pairwise
 
 from markdown_it import MarkdownIt
+from markdown_it.rules_core import StateCore
 
 from nomad_exporter.web.manual import SECTIONS
 
@@ -38,7 +40,26 @@ def _resolve(found: re.Match[str]) -> str:
 
 def to_html(text: str) -> str:
     """Return Markdown as HTML, with an anchor for each heading; HTML in the text stays text."""
-    return _HEADING.sub(_anchor, MarkdownIt("commonmark", {"html": False}).enable("table").render(text))
+    markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
+    markdown.core.ruler.push("label_cells", _label_cells)
+    return _HEADING.sub(_anchor, markdown.render(text))
+
+
+def _label_cells(state: StateCore) -> None:
+    """Copy the header of each column to the ``data-label`` of its cells, which a narrow screen shows."""
+    headers: list[str] = []
+    column = 0
+    for token, following in pairwise(state.tokens):
+        match token.type:
+            case "table_open":
+                headers = []
+            case "tr_open":
+                column = 0
+            case "th_open":
+                headers.append("".join(part.content for part in following.children or ()))
+            case "td_open":
+                token.attrSet("data-label", headers[column])
+                column += 1
 
 
 def _anchor(found: re.Match[str]) -> str:

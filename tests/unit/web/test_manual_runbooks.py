@@ -93,6 +93,12 @@ def test_text_has_only_links_that_work(document: str, text: str) -> None:
     assert to_text(document) == text
 
 
+def test_cells_are_labelled_with_the_headers_of_their_own_table() -> None:
+    page = to_html('| A | `b` |\n| - | - |\n| 1 | 2 |\n| 3 | 4 |\n\n| "C" |\n| - |\n| 5 |\n')
+
+    assert re.findall(r'<td data-label="([^"]*)">', page) == ["A", "b", "A", "b", "&quot;C&quot;"]
+
+
 def test_markup_stays_text() -> None:
     page = to_html("# <script>\n\n<img src=x>\n\n[a](javascript:alert)\n")
 

@@ -301,7 +301,7 @@ def test_title_and_icon_follow_the_jobs() -> None:
 
     assert "<title>✖ shop/payments is down</title>" in page
     assert "%23d03a2f" in page
-    assert page.index("<caption>Jobs") < page.index("<caption>Agents")
+    assert page.index("<caption>Jobs") < page.index(">Agents</h2>")
 
 
 # Recent changes.
