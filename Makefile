@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot chart helm
-.PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
+.PHONY: setup-files actionlint dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -95,17 +95,16 @@ public: $(INSTALLED)
 golden: $(INSTALLED)
 	$(BIN)/python -m tests.regenerate
 
-# Copy the rules for Prometheus to the demo and the chart. RUNBOOKS is the address that their alerts link from then on,
-# where docs/runbooks.md is served.
+# Copy the rules for Prometheus to the package and the chart. To change the links of the alerts, set RUNBOOKS to the
+# address at which you serve docs/runbooks.md.
 rules: $(INSTALLED)
 	$(BIN)/python -m tools.rules "$$RUNBOOKS"
-	cp prometheus/*.rules.yml nomad_sim/prometheus/
-	@$(MAKE) --no-print-directory chart
+	@$(MAKE) --no-print-directory chart setup-files
 
 # Write the dashboards for Grafana from tools/dashboards.
 dashboards: $(INSTALLED)
 	$(BIN)/python -m tools.dashboards.generate
-	@$(MAKE) --no-print-directory chart
+	@$(MAKE) --no-print-directory chart setup-files
 
 # Take the README's picture of the status page; requires chromium.
 screenshot: $(INSTALLED)
@@ -118,6 +117,16 @@ chart:
 	@rm -rf $(CHART_FILES)
 	@mkdir $(CHART_FILES)
 	cp prometheus/*.rules.yml $(wildcard grafana/*.json) $(CHART_FILES)
+
+# Copy into the package what `nomad-exporter init` writes unchanged. The demo reads its rules there, too.
+SETUP_FILES := nomad_exporter/setup_files
+setup-files:
+	@rm -rf $(SETUP_FILES)
+	@mkdir -p $(addprefix $(SETUP_FILES)/,nomad prometheus alertmanager grafana/dashboards)
+	cp deploy/nomad/*policy.hcl deploy/nomad/telemetry.hcl $(SETUP_FILES)/nomad
+	cp prometheus/*.rules.yml $(SETUP_FILES)/prometheus
+	cp prometheus/alertmanager.yml $(SETUP_FILES)/alertmanager
+	cp grafana/*.json $(SETUP_FILES)/grafana/dashboards
 
 # What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests.
 HELM := $(VENV)/helm

@@ -34,8 +34,8 @@ def speed(pace: float) -> float:
 
 
 def production_rules(name: str = RULE_FILES[0]) -> str:
-    """Return a file of the rules for production, as YAML."""
-    return files(__package__).joinpath("prometheus", name).read_text()
+    """Return a file of the rules for production, as YAML. ``nomad-exporter init`` writes the same file."""
+    return files("nomad_exporter").joinpath("setup_files", "prometheus", name).read_text(encoding="utf-8")
 
 
 def speed_up(rules: str, factor: float) -> str:

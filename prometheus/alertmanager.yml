@@ -1,5 +1,7 @@
-# An example for Alertmanager 0.22 and later. It sends critical alerts and warnings to different receivers, and lets a
-# cause inhibit its effects. Fill in the receivers, or copy the parts that you need to your own file.
+# An example for Alertmanager 0.22 and later. It sends critical alerts and warnings to different receivers. While the
+# alert about a cause fires, it suppresses the alerts about the effects.
+# Nobody is notified until you fill in the receivers. If you already run Alertmanager, copy the routes and the inhibit
+# rules into your own file.
 route:
   receiver: tickets
   # All warnings about the agents and nodes of a region are one notification, however many clients they concern.
@@ -39,8 +41,8 @@ route:
       receiver: nobody
 
 receivers:
-  - name: pager # such as pagerduty_configs, opsgenie_configs or webhook_configs
-  - name: tickets # such as slack_configs or email_configs
+  - name: pager # for critical alerts; add, for example, pagerduty_configs, opsgenie_configs or webhook_configs
+  - name: tickets # for warnings; add, for example, slack_configs or email_configs
   - name: nobody
 
 # The label `cluster` matters only if you set it as an external label of each Prometheus.
