@@ -32,6 +32,12 @@ class LazyCommand:
     """The line about the subcommand in the help."""
 
 
+def _load_init() -> click.Command:
+    from nomad_exporter.cli.init.command import command
+
+    return command()
+
+
 def _load_check() -> click.Command:
     from nomad_exporter.cli.check.command import command
 
@@ -47,6 +53,7 @@ def _load_demo() -> click.Command:
 COMMANDS: Mapping[str, LazyCommand] = {
     "check": LazyCommand(_load_check, "Check agents or jobs once, without a running exporter."),
     "demo": LazyCommand(_load_demo, "Run a simulated cluster."),
+    "init": LazyCommand(_load_init, "Write ACL policies and files for Prometheus, Alertmanager and Grafana."),
 }
 
 _COMMAND_SUGGESTIONS: Mapping[str, str] = {

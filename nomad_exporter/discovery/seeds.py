@@ -11,7 +11,7 @@ from nomad_exporter.discovery.trust import Refusal, Seed, admit, certificate_nam
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
-from nomad_exporter.nomad.sources import MEMBERS, SELF
+from nomad_exporter.nomad.sources import MEMBERS, SELF, A, Source
 
 DEFAULT_PORT_OFFSET = 4646 - 4647
 """Nomad's default HTTP port minus its default RPC port."""
@@ -85,7 +85,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
 
     ``previous`` is what the seed answered in an earlier round. It has the TLS server name that worked then.
     """
-    agent, answer = _ask_self(_tls_attempts(seed, previous), context)
+    agent, answer = ask_first_that_fits(tls_attempts(seed, previous), SELF, context)
     advertised = advertised_address("https" if answer.tls_http else "http", answer.http_address)
     if advertised is None or not answer.region:
         raise DiscoveryError(_NO_REGION_OR_ADDRESS)
@@ -113,7 +113,7 @@ def _port_offset(http_address: Address, answer: AgentSelf) -> int:
     return http_address.port - rpc_address.port
 
 
-def _tls_attempts(seed: Seed, previous: SeedInfo | None) -> list[Agent]:
+def tls_attempts(seed: Seed, previous: SeedInfo | None) -> list[Agent]:
     """Return the seed's agent once for each TLS server name to try. The name that worked before comes first."""
     agent = seed.agent
     attempts = []
@@ -128,13 +128,13 @@ def _tls_attempts(seed: Seed, previous: SeedInfo | None) -> list[Agent]:
     return list(dict.fromkeys(attempts))
 
 
-def _ask_self(attempts: Iterable[Agent], context: RoundContext) -> tuple[Agent, AgentSelf]:
-    """Return the first attempt whose TLS server name fits, and its answer to ``self``. Raises DiscoveryError."""
+def ask_first_that_fits(attempts: Iterable[Agent], source: Source[A], context: RoundContext) -> tuple[Agent, A]:
+    """Return the first attempt whose TLS server name fits, and its answer to ``source``. Raises DiscoveryError."""
     failures = []
     for attempt in attempts:
         try:
             with context.connect(attempt) as wire:
-                return attempt, context.ask(wire, SELF)
+                return attempt, context.ask(wire, source)
         except DiscoveryError as error:
             if not error.failure.is_wrong_name:
                 raise

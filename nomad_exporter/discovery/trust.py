@@ -78,7 +78,7 @@ def admit(seed: Seed, advertised: Address, region: str, role: Role, address: Add
     refusal = _find_refusal(seed, advertised, address)
     if refusal:
         return refusal
-    tls = replace(seed.agent.tls, server_name=_required_server_name(seed, role, region))
+    tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
     credentials = seed.agent.credentials
     if role is Role.CLIENT:
         # The jobs token can read the specifications of jobs, with their secrets. Only servers are asked for jobs.
@@ -93,7 +93,7 @@ def certificate_name(role: Role, region: str) -> str:
     return f"{role}.{region}.nomad"
 
 
-def _required_server_name(seed: Seed, role: Role, region: str) -> str:
+def required_server_name(seed: Seed, role: Role, region: str) -> str:
     """Return the name that the certificate of a discovered agent must have."""
     # The name is never the host of the discovered address. A stranger could register a host name of their own, and
     # get a certificate for it from any public CA.

@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_sim import go
 from nomad_sim.api.filters import matches
-from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader
+from nomad_sim.api.forwarding import RpcError, route_to, route_to_leader, route_to_server
 from nomad_sim.api.http import JSON, ApiRequest, ApiResponse, Pending, error_response, json_response
 from nomad_sim.api.nodes import node_stub, whole_node
 from nomad_sim.model.agents import Agent
@@ -47,6 +47,16 @@ def status_peers(world: World, agent: Agent, request: ApiRequest) -> ApiResponse
     if not isinstance(target, Agent):
         return error_reply(agent, target)
     return json_response([peer.address for peer in world.server(target.name).raft.log.configuration.peers], request)
+
+
+def list_regions(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
+    """Return the regions in which gossip knows a server that is alive. This needs neither a token nor a leader."""
+    target = route_to_server(world, agent, request)
+    if not isinstance(target, Agent):
+        return error_reply(agent, target)
+    gossip = world.server(target.name).gossip
+    regions = {other.setup.region for other in world.agents.values()}
+    return json_response(sorted(region for region in regions if gossip.alive(region)), request)
 
 
 def raft_configuration(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:

@@ -104,6 +104,7 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/agent/monitor": (Route(_with_acl(monitor.monitor), ANY),),
     "/v1/status/leader": (Route(_with_world(region.status_leader)),),
     "/v1/status/peers": (Route(_with_world(region.status_peers)),),
+    "/v1/regions": (Route(_with_world(region.list_regions)),),
     "/v1/nodes": (Route(_with_world(region.list_nodes), capability=NODE_READ),),
     "/v1/jobs": (Route(_with_acl(jobs.list_jobs)),),
     "/v1/allocations": (Route(_with_acl(jobs.list_allocations)),),

@@ -13,7 +13,7 @@ import pytest
 
 from nomad_exporter import __version__
 from tests.contract.test_documents import links
-from tests.support.agents import RecordedAgent
+from tests.support.agents import RecordedAgent, refusing
 from tests.support.exporter import running
 from tests.support.namespaces import require_unshare
 from tests.support.real_tools import require_tool
@@ -77,6 +77,16 @@ def assert_monitors(*program: str | Path, **variables: str) -> None:
             assert [path for path in ("/", "/health/live", "/runbooks") if not exporter.get(path).ok] == []
 
 
+def assert_writes_setup_files(directory: Path, program: Path) -> None:
+    """Assert that ``init`` of an installed exporter writes each of the package's setup files."""
+    with refusing() as address:
+        subprocess.run([program, "init", directory, "--nomad.address", str(address)], check=True)
+    originals = ROOT / "nomad_exporter/setup_files"
+    names = [path.relative_to(originals) for path in originals.rglob("*.*")]
+    assert names
+    assert [name for name in names if (directory / name).read_bytes() != (originals / name).read_bytes()] == []
+
+
 @pytest.mark.parametrize("version", SUPPORTED)
 def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None:
     # The deb and the rpm have the same library. -S: without the packages of that Python.
@@ -96,6 +106,7 @@ def test_installation_by_pip_monitors(source: str, tmp_path: Path) -> None:
     subprocess.run([tmp_path / "bin/python", "-m", "pip", "install", *offline, sources[source]], check=True)
 
     assert_monitors(tmp_path / "bin/nomad-exporter")
+    assert_writes_setup_files(tmp_path / "setup", tmp_path / "bin/nomad-exporter")
 
 
 def test_library_has_what_the_demo_needs_for_tls() -> None:

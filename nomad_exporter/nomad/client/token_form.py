@@ -37,13 +37,18 @@ def read_token(path: Path, setting: str = "token_file") -> str:
     return token
 
 
+def looks_like_token(text: str) -> bool:
+    """Return whether the text has the form of a Secret ID or of a workload identity."""
+    return _TOKEN.fullmatch(text) is not None
+
+
 def token_warning(token: str) -> str:
     """Return a warning if the text does not look like a token, and otherwise an empty text.
 
     The warning is meant to follow the name of a setting or a file. It quotes no part of the token.
     """
     # This is only a warning, because a proxy may replace the token, and an agent without ACLs ignores the token.
-    if not token or _TOKEN.fullmatch(token):
+    if not token or looks_like_token(token):
         return ""
     remedy = next(remedy for pattern, remedy in _MISTAKES.items() if re.match(pattern, token))
     return f"does not look like a Nomad token (UUID or JWT); {remedy}"

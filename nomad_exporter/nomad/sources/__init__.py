@@ -1,7 +1,7 @@
 """The endpoints of Nomad that are polled. Each endpoint has a module that describes it as a ``Source``.
 
-``SOURCES`` lists the sources that are polled on a schedule for each agent. Only discovery uses the source ``node``, and
-only ``check jobs`` uses the source ``leader``.
+``SOURCES`` lists the sources that are polled on a schedule for each agent. Only discovery uses the source ``node``,
+only ``check jobs`` uses the source ``leader``, and only ``init`` uses the source ``regions``.
 """
 
 from __future__ import annotations

@@ -1,0 +1,11 @@
+"""The command ``nomad-exporter init``, which writes the files that users need around the exporter.
+
+``command.py`` takes these steps:
+
+1. ``settings.py`` loads and checks the settings. ``endpoint.py`` works out how Prometheus reaches the exporter.
+2. ``survey.py`` asks each cluster for its regions, and whether it has ACLs. No other module uses the network.
+3. ``files.py`` builds the text of every file. ``scrape_jobs.py`` decides how the agents are scraped, and
+   ``prometheus.py`` and ``grafana.py`` build the configurations of these programs with ``yaml_text.py``.
+4. ``writing.py`` writes the files.
+5. ``warnings.py`` says what was assumed or left to the user, and ``next_steps.py`` gives the next commands.
+"""

@@ -1,0 +1,110 @@
+"""The command ``nomad-exporter init``."""
+
+# The modules that do the work are imported inside the function, so that --help and usage errors are fast.
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+
+from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
+from nomad_exporter.cli.init.endpoint import ADDRESS_FLAG, find_endpoint, parse_address
+from nomad_exporter.cli.options import from_context, options
+from nomad_exporter.cli.values import Value
+from nomad_exporter.config import parsers
+from nomad_exporter.config.errors import ConfigError
+from nomad_exporter.config.load import read_file
+from nomad_exporter.config.quoting import mask_password
+from nomad_exporter.config.raw import locate
+
+_HELP = """Write ACL policies and files for Prometheus, Alertmanager and Grafana into DIR, and print the next commands.
+
+Pass the settings with which you will start the exporter. This command needs no token and sends none. It also works
+if Nomad cannot be reached, and then says what it has assumed.
+
+The files contain no secret. A file that already exists is kept, unless you pass --force."""
+
+_EXPORTER_FLAGS = f"{__name__}.exporter_flags"
+"""The key in click's ``Context.meta`` of the words on the command line that set the exporter's settings."""
+
+
+def command() -> click.Command:
+    """Return the command, with an option for every setting of the exporter."""
+    own_parameters = [
+        click.Argument(["directory"], type=Value(parsers.path, "DIR"), metavar="DIR"),
+        click.Option(["--force"], is_flag=True, help="Replace existing files, including your changes to them."),
+        click.Option(
+            [ADDRESS_FLAG],
+            type=Value(parse_address, "URL"),
+            metavar="HOST:PORT",
+            help="Address at which Prometheus reaches the exporter (default: from --web.listen-address).",
+        ),
+    ]
+    return _Command(
+        "init",
+        callback=click.pass_context(_init),
+        params=[*own_parameters, *options()],
+        help=_HELP,
+        epilog=EPILOG,
+        context_settings=CONTEXT,
+    )
+
+
+class _Command(HelpfulCommand):
+    """The command ``init``. It keeps the settings as they were typed, to print the command that starts the exporter."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        rest = super().parse_args(ctx, list(args))
+        texts, _, _ = self.make_parser(ctx).parse_args(list(args))
+        ctx.meta[_EXPORTER_FLAGS] = tuple(_exporter_flags(texts))
+        return rest
+
+
+def _exporter_flags(texts: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the words that set the exporter's settings to ``texts``, which click has not converted. Mask passwords."""
+    for option in options():
+        if option.name not in texts:
+            continue
+        typed = texts[option.name]
+        if isinstance(typed, bool):
+            yield option.opts[0] if typed else option.secondary_opts[0]
+            continue
+        values = typed if isinstance(typed, list) else [typed]
+        for value in values:
+            yield option.opts[0]
+            yield mask_password(value) if option.metavar == "URL" else value
+
+
+def _init(context: click.Context, directory: Path, force: bool, exporter_address: str | None, **_: Any) -> int:
+    """Write the files, print the next commands, and return the exit code."""
+    from nomad_exporter.cli.init.files import build_files
+    from nomad_exporter.cli.init.next_steps import format_next_steps
+    from nomad_exporter.cli.init.settings import check_paths, load_without_token
+    from nomad_exporter.cli.init.survey import survey_clusters
+    from nomad_exporter.cli.init.warnings import list_warnings
+    from nomad_exporter.cli.init.writing import format_outcomes, write_files
+
+    raw = from_context(context)
+    file = read_file(raw)
+    config = load_without_token(raw, file)
+    try:
+        check_paths(config, file)
+        endpoint = find_endpoint(config.server, exporter_address)
+    except ConfigError as error:
+        raise locate(error, raw, file) from None
+    clusters = survey_clusters(config)
+    files = build_files(directory, endpoint, clusters)
+    outcomes = write_files(directory, files, can_replace=force)
+
+    click.echo(format_outcomes(directory, outcomes))
+    is_listed_in_file = bool(file.agents or file.seeds)
+    flags = context.meta[_EXPORTER_FLAGS]
+    click.echo(format_next_steps(directory, endpoint, clusters, flags, is_listed_in_file=is_listed_in_file))
+    # The warnings come last, so that they have not scrolled out of sight.
+    print_warnings(config.warnings)
+    print_warnings(list_warnings(endpoint, clusters, outcomes))
+    return 0

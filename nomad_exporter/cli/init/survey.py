@@ -1,0 +1,112 @@
+"""What Nomad tells without a token: the regions of each cluster, and whether the cluster has ACLs."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import dataclass, replace
+from functools import partial
+
+from nomad_exporter.base.clock import now
+from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.round import DiscoveryError, RoundContext
+from nomad_exporter.discovery.seeds import ask_first_that_fits, tls_attempts
+from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.nomad.agent import Agent, Credentials
+from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources.regions import REGIONS
+
+MAX_THREADS = 32
+
+TIMEOUTS = 3
+"""How long the whole survey may take, as a multiple of ``--poll.timeout``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Finding:
+    """What one agent has told, or why it could not be asked."""
+
+    regions: tuple[str, ...] = ()
+    has_acls: bool | None = None
+    """None if that is not known."""
+    failure: Failure | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cluster:
+    """A configured cluster, and what its agents have told."""
+
+    name: str
+    seeds: Sequence[Seed]
+    listed: Sequence[Agent]
+    findings: Mapping[Agent, Finding]
+    """The finding of each seed's agent. A cluster without seeds has the finding of its first listed agent."""
+
+    @property
+    def agents(self) -> list[Agent]:
+        """The agents of the seeds, and the listed agents."""
+        return [*(seed.agent for seed in self.seeds), *self.listed]
+
+    @property
+    def has_acls(self) -> bool | None:
+        """Whether the cluster has ACLs. None if no agent has told."""
+        answers = [finding.has_acls for finding in self.findings.values() if finding.has_acls is not None]
+        if not answers:
+            return None
+        return any(answers)
+
+
+def survey_clusters(config: Config) -> list[Cluster]:
+    """Ask all clusters at the same time, and return them sorted by name. A failure becomes a part of the result."""
+    seeds: dict[str, list[Seed]] = defaultdict(list)
+    for seed in config.seeds:
+        seeds[seed.agent.cluster].append(seed)
+    listed: dict[str, list[Agent]] = defaultdict(list)
+    for agent in config.agents:
+        # The own agent is the seed itself, which the scrape jobs of the seed cover.
+        if agent.name != config.own_agent:
+            listed[agent.cluster].append(agent)
+    names = sorted({*seeds, *listed})
+
+    attempts = {seed.agent: tls_attempts(seed, None) for seed in config.seeds}
+    for name in names:
+        if not seeds[name]:
+            first_agent = listed[name][0]
+            attempts[first_agent] = [first_agent]
+    ask = partial(_ask, _context_without_tokens(config.poll.timeout))
+    findings: dict[str, dict[Agent, Finding]] = defaultdict(dict)
+    with ThreadPoolExecutor(MAX_THREADS) as threads:
+        for agent, finding in zip(attempts, threads.map(ask, attempts.values()), strict=True):
+            findings[agent.cluster][agent] = finding
+    return [Cluster(name=name, seeds=seeds[name], listed=listed[name], findings=findings[name]) for name in names]
+
+
+def _context_without_tokens(timeout: float) -> RoundContext:
+    """Return a context whose requests carry no ACL token, because the token file may not exist yet."""
+    files = SharedCredentials()
+    network = Network()
+
+    def connect(agent: Agent) -> closing[Transport]:
+        credentials = Credentials(basic_auth=agent.credentials.basic_auth)
+        return closing(Transport(replace(agent, credentials=credentials), files, network))
+
+    return RoundContext(connect=connect, clock=now, timeout=timeout, deadline=now() + TIMEOUTS * timeout)
+
+
+def _ask(context: RoundContext, attempts: Sequence[Agent]) -> Finding:
+    """Ask one agent. ``attempts`` has the agent once for each TLS server name to try."""
+    try:
+        agent, regions = ask_first_that_fits(attempts, REGIONS, context)
+    except DiscoveryError as error:
+        return Finding(failure=error.failure)
+    answer = context.identify(agent)
+    if not isinstance(answer, Failure):
+        return Finding(regions=regions.names, has_acls=answer.acl_enabled)
+    if answer.reason is FailureReason.UNAUTHORIZED:
+        return Finding(regions=regions.names, has_acls=True)
+    return Finding(regions=regions.names)

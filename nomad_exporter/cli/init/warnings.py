@@ -1,0 +1,75 @@
+"""The warnings of ``init``: what it has assumed, and what it has left to the user."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from nomad_exporter.base.text import format_list
+from nomad_exporter.cli.init.endpoint import Endpoint
+from nomad_exporter.cli.init.files import PROMETHEUS_CONFIG
+from nomad_exporter.cli.init.prometheus import PASSWORD_FILE
+from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
+from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.cli.init.writing import Outcome
+from nomad_exporter.nomad.failures import failure_remedy
+
+
+def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
+    """Yield one line for each warning."""
+    for cluster in clusters:
+        yield from _about_failures(cluster)
+        yield from _about_regions(cluster)
+    yield from _about_ca_directories(clusters)
+    yield from _about_endpoint(endpoint)
+    kept = [str(path) for path, outcome in outcomes.items() if outcome is Outcome.KEPT]
+    if kept:
+        yield (
+            f"These files differ from what init would write, and were kept: {format_list(kept)}. "
+            "To renew a file, delete it and run init again. To replace them all, add --force."
+        )
+
+
+def _about_failures(cluster: Cluster) -> Iterator[str]:
+    for agent, finding in cluster.findings.items():
+        failure = finding.failure
+        if failure:
+            yield f"Nomad at {agent.address} could not be asked ({failure}). {failure_remedy(failure)}"
+
+
+def _about_regions(cluster: Cluster) -> Iterator[str]:
+    if not cluster.seeds:
+        return
+    regions = list(seeds_by_region(cluster))
+    has_answered = any(finding.regions for finding in cluster.findings.values())
+    has_tls = any(may_have_tls(seed.agent) for seed in cluster.seeds)
+    if has_tls and not has_answered:
+        yield (
+            f"The scrape jobs assume that the cluster {cluster.name} has no region but {format_list(regions)}. "
+            f"If that is wrong, delete {PROMETHEUS_CONFIG}, and run init again when Nomad answers."
+        )
+    if len(regions) > len(cluster.seeds):
+        yield (
+            f"The cluster {cluster.name} has the regions {format_list(regions)}, but the exporter finds only one "
+            "region from each address. To monitor all, list an address of each region under discover in --config.file."
+        )
+
+
+def _about_ca_directories(clusters: Sequence[Cluster]) -> Iterator[str]:
+    settings = [agent.tls for cluster in clusters for agent in cluster.agents if may_have_tls(agent)]
+    if any(tls.ca_path and not tls.ca_file for tls in settings):
+        yield (
+            "Prometheus cannot read a directory of CA certificates. "
+            f"Add ca_file to each tls_config in {PROMETHEUS_CONFIG}, or the scrapes of the agents will fail."
+        )
+
+
+def _about_endpoint(endpoint: Endpoint) -> Iterator[str]:
+    if endpoint.user:
+        file = PROMETHEUS_CONFIG.with_name(PASSWORD_FILE)
+        yield f"The exporter requires a password. Put the password of the user {endpoint.user} into {file}."
+    if endpoint.scheme == "https":
+        yield (
+            "The exporter serves HTTPS. If it has a private CA or requires client certificates, add tls_config to "
+            f"the scrape job nomad and to each entry of http_sd_configs in {PROMETHEUS_CONFIG}."
+        )

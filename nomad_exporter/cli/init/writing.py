@@ -1,0 +1,68 @@
+"""Writing of the files. No file is left half written, and none is replaced without permission."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Mapping
+from enum import StrEnum
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import click
+
+
+class Outcome(StrEnum):
+    """What has happened to a file. The value is the word that is printed."""
+
+    CREATED = "created"
+    UNCHANGED = "unchanged"
+    """The file already had the right content."""
+    KEPT = "kept"
+    """The file has another content, and was not touched."""
+    REPLACED = "replaced"
+
+
+def write_files(directory: Path, files: Mapping[Path, str], *, can_replace: bool) -> dict[Path, Outcome]:
+    """Write ``files`` below ``directory``. Raises ClickException for the first file that cannot be written."""
+    outcomes = {}
+    for name, text in files.items():
+        path = directory / name
+        try:
+            outcomes[name] = _write(path, text.encode(), can_replace=can_replace)
+        except OSError as error:
+            raise click.ClickException(f"cannot write {path}: {error.strerror}") from None
+    return outcomes
+
+
+def format_outcomes(directory: Path, outcomes: Mapping[Path, Outcome]) -> str:
+    """Return one line for each file."""
+    return "".join(f"{outcome:9} {directory / name}\n" for name, outcome in outcomes.items())
+
+
+def _write(path: Path, content: bytes, *, can_replace: bool) -> Outcome:
+    if not os.path.lexists(path):
+        _write_atomically(path, content)
+        return Outcome.CREATED
+    if _has_content(path, content):
+        return Outcome.UNCHANGED
+    if not can_replace:
+        return Outcome.KEPT
+    _write_atomically(path, content)
+    return Outcome.REPLACED
+
+
+def _has_content(path: Path, content: bytes) -> bool:
+    return path.is_file() and path.stat().st_size == len(content) and path.read_bytes() == content
+
+
+def _write_atomically(path: Path, content: bytes) -> None:
+    """Put a whole file at ``path``. Keep the mode of a replaced file. Replace a symbolic link, and not its target."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    # Unlike a temporary file, a file in a temporary directory gets the usual mode, so that Prometheus can read it.
+    with TemporaryDirectory(prefix=".", dir=path.parent) as temporary:
+        draft = Path(temporary, "draft")
+        draft.write_bytes(content)
+        if path.is_file():
+            shutil.copymode(path, draft)
+        draft.replace(path)

@@ -1,0 +1,35 @@
+"""YAML for people to edit. PyYAML quotes every value, so no name or path can change the structure of a file."""
+
+from __future__ import annotations
+
+import math
+from textwrap import indent
+
+import yaml
+
+
+class _Dumper(yaml.SafeDumper):
+    """Indents lists below their keys, as the documentation of Prometheus does, and writes no anchors."""
+
+    def increase_indent(self, flow: bool = False, indentless: bool = False) -> None:  # noqa: ARG002
+        super().increase_indent(flow, indentless=False)
+
+    def ignore_aliases(self, _: object) -> bool:
+        return True
+
+
+def _represent_list(dumper: _Dumper, items: list[object]) -> yaml.Node:
+    """Write a list of texts on one line."""
+    has_only_texts = all(isinstance(item, str) for item in items)
+    return dumper.represent_sequence("tag:yaml.org,2002:seq", items, flow_style=has_only_texts)
+
+
+_Dumper.add_representer(list, _represent_list)
+
+
+def format_yaml(value: object, comment: str = "") -> str:
+    """Return ``value`` as YAML, below the lines of ``comment``."""
+    text = yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=math.inf)
+    if not comment:
+        return text
+    return f"{indent(comment, '# ')}\n{text}"

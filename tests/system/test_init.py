@@ -1,0 +1,99 @@
+"""Real programs accept the files of ``init``, and a real Prometheus scrapes every agent with them."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+import yaml
+
+from tests.support import prometheus
+from tests.support.agents import refusing
+from tests.support.demo import running_demo
+from tests.support.exporter import run
+from tests.support.real_tools import require_tool
+from tests.support.waiting import eventually_equal
+
+pytestmark = pytest.mark.slow
+
+ROOT = Path(__file__).parents[2]
+
+
+def init(directory, *arguments):
+    """Run ``init``, assert that promtool and amtool accept its files, and return its output."""
+    ended = run("init", str(directory), *arguments)
+    assert ended.returncode == 0, ended.stderr
+    subprocess.run([require_tool("promtool"), "check", "config", directory / "prometheus/prometheus.yml"], check=True)
+    check_alertmanager(directory / "alertmanager/alertmanager.yml")
+    return ended
+
+
+def check_alertmanager(file):
+    subprocess.run([require_tool("amtool"), "check-config", file], check=True)
+
+
+@pytest.mark.parametrize("flags", [[], ["--acl", "--verify-https-client"]], ids=["plain", "ACLs and mutual TLS"])
+def test_prometheus_scrapes_each_agent_of_two_regions_once(tmp_path, flags):
+    require_tool("prometheus")
+    with running_demo("--regions=2", "--servers=1", "--clients=1", *flags) as demo:
+        eventually_equal(lambda: demo.get(f"{demo.exporter}/sd").text.count("targets"), 4)
+        labels = [group["labels"] for group in demo.get(f"{demo.exporter}/sd").json()]
+        address = urlsplit(demo.exporter).netloc
+
+        ended = init(tmp_path / "setup", "--config.file", demo.config_file, "--exporter-address", address)
+
+        assert "could not be asked" not in ended.stderr
+        assert ("nomad acl" in ended.stdout) is ("--acl" in flags)
+        jobs = yaml.safe_load((tmp_path / "setup/prometheus/prometheus.yml").read_text())["scrape_configs"]
+        agents = sorted((each["__meta_nomad_region"], each["__meta_nomad_agent"], 1.0) for each in labels)
+        with prometheus.running(jobs, 5, tmp_path, interval="1s") as started:
+            eventually_equal(lambda: started.query("up", "nomad_region", "agent"), [("", "", 1.0), *agents])
+
+
+def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
+    name = "a: [b] (c | \\d* #'\"é&"
+    with refusing() as first, refusing() as second:
+        seed = {"address": f"https://{first.host_port}", "cluster": name, "token_file": "missing"}
+        agent = {"address": f"https://{second.host_port}", "cluster": name, "name": name}
+        other = {"address": str(second), "cluster": "007"}
+        (tmp_path / "exporter.yml").write_text(json.dumps({"discover": [seed, other], "agents": [agent]}))
+
+        ended = init(tmp_path / "set up", f"--config.file={tmp_path}/exporter.yml")
+
+    assert ended.stderr.count("could not be asked (refused") == 2
+
+
+def test_walkthrough_fits_the_files(tmp_path):
+    walkthrough = (ROOT / "docs/getting-started.md").read_text()
+    [receivers] = re.findall(r"```yaml\n(.+?)```", walkthrough, re.DOTALL)
+    with refusing() as address:
+        init(tmp_path / "setup", "--nomad.address", str(address))
+
+    missing = {path for path in re.findall(r"setup/[\w./-]+", walkthrough) if not (tmp_path / path).exists()}
+    assert missing == {"setup/prometheus/data", "setup/alertmanager/data"}  # The programs create these directories.
+    file = tmp_path / "setup/alertmanager/alertmanager.yml"
+    edited, count = re.subn(r"^receivers:\n(?: .*\n)+", lambda _: receivers, file.read_text(), flags=re.MULTILINE)
+    assert count == 1
+    file.write_text(edited)
+    check_alertmanager(file)
+
+
+@pytest.mark.parametrize(
+    ("program", "installed_as"),
+    [("prometheus", "prometheus"), ("alertmanager", "prometheus-alertmanager"), ("amtool", "amtool")],
+)
+def test_documented_and_printed_flags_of_other_programs_exist(tmp_path, program, installed_as):
+    with refusing() as address:
+        printed = run("init", str(tmp_path), "--nomad.address", str(address)).stdout
+    text = printed + "".join(page.read_text() for page in ROOT.glob("docs/*.md"))
+    lines = re.findall(rf"^{program} --.*", text, re.MULTILINE)
+    flags = set(re.findall(r" (--[\w.-]+)", " ".join(lines)))
+
+    ended = subprocess.run([require_tool(installed_as), "--help"], capture_output=True, text=True, check=True)
+
+    assert flags
+    assert flags <= set(re.findall(r"--[\w.-]+", ended.stdout + ended.stderr))

@@ -1,0 +1,392 @@
+"""``init``: its files, its scrape jobs, its warnings and the commands that it prints."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import re
+import shlex
+from pathlib import Path
+from types import SimpleNamespace
+
+import click
+import pytest
+import trustme
+import yaml
+
+from nomad_exporter.cli.entry import command
+from nomad_exporter.cli.errors import ERRORS
+from nomad_exporter.nomad.agent import Credentials
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply
+from tests.support.web_files import HASH, write_credentials
+
+TOKEN = "5ec2e700-0000-4000-8000-000000000000"
+TLS_SEED = ("--nomad.discover", "--nomad.address=https://10.0.0.1:4646")
+PLAIN_SEED = ("--nomad.discover", "--nomad.address=http://10.0.0.1:4646")
+REFUSED = Failure(FailureReason.REFUSED, "connection refused")
+WITH_ACLS = Reply(403, b"Permission denied")
+WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
+ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
+
+
+@pytest.fixture(autouse=True)
+def nomad(monkeypatch, tmp_path):
+    """Replace the network by ``nomad.replies``, and work in an empty directory. ``nomad.asked`` lists the agents."""
+    nomad = SimpleNamespace(replies={}, asked=[])
+
+    def transport(agent, *_):
+        nomad.asked.append(agent)
+        return SimpleNamespace(get=lambda path, *_, **__: nomad.replies.get(path, REFUSED), close=lambda: None)
+
+    monkeypatch.setattr("nomad_exporter.cli.init.survey.Transport", transport)
+    monkeypatch.chdir(tmp_path)
+    for name in [name for name in os.environ if name.startswith("NOMAD_")]:
+        monkeypatch.delenv(name)
+    return nomad
+
+
+@pytest.fixture
+def init(capsys):
+    def run(*arguments, directory="setup"):
+        assert command().main(["init", directory, *arguments], standalone_mode=False) == 0
+        return capsys.readouterr()
+
+    return run
+
+
+def replies(*regions, agent_self=WITH_ACLS):
+    return {"/v1/regions": Reply(200, json.dumps(regions).encode()), "/v1/agent/self": agent_self}
+
+
+def config_file(**document):
+    Path("exporter.yml").write_text(json.dumps(document))
+    return "--config.file=exporter.yml"
+
+
+def scrape_jobs():
+    config = yaml.safe_load(Path("setup/prometheus/prometheus.yml").read_text())
+    return {job["job_name"]: job for job in config["scrape_configs"]}
+
+
+def agent_jobs():
+    """Return the query of /sd, the TLS server name and the filters of each scrape job for agents."""
+    return {
+        name: (
+            job["http_sd_configs"][0]["url"].partition("/sd")[2],
+            job.get("tls_config", {}).get("server_name"),
+            *(f"{rule['action']} {rule['regex']}" for rule in job["relabel_configs"] if "action" in rule),
+        )
+        for name, job in scrape_jobs().items()
+        if name != "nomad"
+    }
+
+
+def commands(output):
+    """Return the words of each printed command."""
+    steps = output.out[output.out.index("# Next steps") :]
+    return [shlex.split(line) for line in steps.splitlines() if line and not line.startswith("#")]
+
+
+def written():
+    return {path: path.read_text() for path in Path("setup").rglob("*") if path.is_file()}
+
+
+# Scrape jobs.
+
+
+def test_cluster_without_tls_has_one_job_for_all_regions(init, nomad):
+    nomad.replies = replies("eu", "us")
+
+    output = init(*PLAIN_SEED)
+
+    assert agent_jobs() == {"nomad-agents": ("", None)}
+    assert "has the regions eu, us" in output.err
+
+
+def test_cluster_with_tls_has_a_job_for_each_region_and_role(init, nomad):
+    nomad.replies = replies("us", "e.u")
+
+    init(*TLS_SEED)
+
+    assert agent_jobs() == {
+        "nomad-servers-e.u": ("?role=server", "server.e.u.nomad", r"keep e\.u"),
+        "nomad-clients-e.u": ("?role=client", "client.e.u.nomad", r"keep e\.u"),
+        "nomad-servers-us": ("?role=server", "server.us.nomad", "keep us"),
+        "nomad-clients-us": ("?role=client", "client.us.nomad", "keep us"),
+    }
+
+
+def test_region_that_nomad_names_needs_no_warning(init, nomad):
+    nomad.replies = replies("eu")
+
+    assert init(*TLS_SEED).err == ""
+    assert agent_jobs()["nomad-clients"] == ("?role=client", "client.eu.nomad")
+
+
+@pytest.mark.parametrize(
+    ("server_name", "region", "of_clients"),
+    [
+        ("localhost", "global", "client.global.nomad"),
+        ("server.eu.nomad", "eu", "client.eu.nomad"),
+        ("nomad.example.org", "global", "nomad.example.org"),
+    ],
+)
+def test_region_of_an_unreachable_cluster_is_assumed_aloud(init, server_name, region, of_clients):
+    output = init(*TLS_SEED, "--nomad.server-name", server_name)
+
+    assert agent_jobs()["nomad-clients"] == ("?role=client", of_clients)
+    assert "could not be asked (refused" in output.err
+    assert f"no region but {region}." in output.err
+
+
+@pytest.mark.parametrize("regions", [[], [""], ["a\nb: c"], [1], map(str, range(101))])
+def test_wrong_list_of_regions_is_a_failure(init, nomad, regions):
+    nomad.replies = replies(*regions)
+
+    assert "could not be asked" in init(*TLS_SEED).err
+    assert list(agent_jobs()) == ["nomad-servers", "nomad-clients"]
+
+
+def test_each_agent_of_a_mixed_fleet_is_in_one_job(init):
+    init(
+        config_file(
+            discover=[{"address": "https://10.0.0.1:4646", "cluster": "a&b", "region": "eu"}],
+            agents=[
+                {"name": "odd", "address": "https://10.0.0.2:5646", "cluster": "a&b", "server_name": "own"},
+                {"name": "plain", "address": "http://10.0.0.3:4646", "cluster": "a&b"},
+                {"name": "lab", "address": "http://10.1.0.1:4646", "cluster": "lab"},
+            ],
+        )
+    )
+
+    assert agent_jobs() == {
+        "a&b/nomad-servers": ("?cluster=a%26b&role=server", "server.eu.nomad", "drop odd|plain"),
+        "a&b/nomad-clients": ("?cluster=a%26b&role=client", "client.eu.nomad", "drop odd|plain"),
+        "a&b/nomad-agents-1": ("?cluster=a%26b", "own", "keep odd"),
+        "a&b/nomad-agents-2": ("?cluster=a%26b", None, "keep plain"),
+        "lab/nomad-agents": ("?cluster=lab", None),
+    }
+
+
+def test_seed_with_a_name_is_scraped_like_the_discovered_agents(init):
+    init(*TLS_SEED, "--nomad.agent-name=me")
+
+    assert list(agent_jobs()) == ["nomad-servers", "nomad-clients"]
+
+
+def test_local_agent_is_verified_by_the_host_that_the_exporter_uses(init):
+    output = init("--nomad.address=https://localhost:4646")
+
+    assert agent_jobs() == {"nomad-agents": ("", "localhost")}
+    assert "monitor only one agent" in output.out
+
+
+@pytest.mark.parametrize("address", ["https://10.0.0.1:4646", "unix:///run/nomad.sock"])
+def test_tls_files_are_named_by_absolute_paths(init, address):
+    write_credentials(Path(), trustme.CA())
+    files = ["--nomad.ca-file=ca.pem", "--nomad.cert-file=server.crt", "--nomad.key-file=server.key"]
+
+    init("--nomad.discover", "--nomad.address", address, *files)
+
+    assert scrape_jobs()["nomad-servers"]["tls_config"] == {
+        "ca_file": f"{Path.cwd()}/ca.pem",
+        "cert_file": f"{Path.cwd()}/server.crt",
+        "key_file": f"{Path.cwd()}/server.key",
+        "server_name": "server.global.nomad",
+    }
+
+
+def test_directory_of_cas_is_left_to_the_user(init):
+    Path("cas").mkdir()
+    trustme.CA().cert_pem.write_to_path("cas/ca.pem")
+
+    assert "Add ca_file" in init(*TLS_SEED, "--nomad.ca-path=cas").err
+
+
+# The exporter as a target.
+
+
+@pytest.mark.parametrize(
+    ("flags", "target"),
+    [
+        ([], "localhost:9441"),
+        (["--web.listen-address=[::]:1"], "[::1]:1"),
+        (["--web.listen-address=unix:a", "--web.listen-address=10.0.0.9:2"], "10.0.0.9:2"),
+        (["--web.systemd-socket", "--exporter-address=example.org:3"], "example.org:3"),
+    ],
+)
+def test_address_of_the_exporter(init, flags, target):
+    init(*flags)
+
+    assert scrape_jobs()["nomad"]["static_configs"] == [{"targets": [target]}]
+    assert scrape_jobs()["nomad-agents"]["http_sd_configs"] == [{"url": f"http://{target}/sd"}]
+
+
+def test_protected_exporter_keeps_its_password_from_the_agents(init):
+    write_credentials(Path(), trustme.CA())
+    web = {"tls_server_config": {"cert_file": "server.crt", "key_file": "server.key"}, "basic_auth_users": {"u": HASH}}
+    Path("web.yml").write_text(json.dumps(web))
+
+    output = init("--web.config.file=web.yml", "--web.route-prefix=/x", "--web.telemetry-path=/m")
+
+    exporter, agents = scrape_jobs().values()
+    password = {"username": "u", "password_file": "exporter-password"}
+    assert (exporter["scheme"], exporter["metrics_path"], exporter["basic_auth"]) == ("https", "/x/m", password)
+    assert agents["http_sd_configs"] == [{"url": "https://localhost:9441/x/sd", "basic_auth": password}]
+    assert "basic_auth" not in agents
+    assert "prometheus/exporter-password" in output.err
+    assert "add tls_config" in output.err
+    links = re.findall(r"runbook_url: '(.*)#", "".join(written().values()))
+    assert {re.sub(r"\{\{.*?\}\}", "", link) for link in links} == {"https:///x/runbooks"}
+
+
+# Secrets and wrong settings.
+
+
+def test_no_secret_is_written_or_printed(init, monkeypatch):
+    monkeypatch.setenv("NOMAD_TOKEN", TOKEN)
+    Path("token").write_text(TOKEN)
+
+    output = init(
+        f"--nomad.address=http://u:{TOKEN}@a:1", f"--nomad.proxy=http://u:{TOKEN}@b:1", "--nomad.token-file=token"
+    )
+
+    assert TOKEN not in "".join([*output, *written().values()])
+
+
+def test_no_token_is_sent(init, nomad, monkeypatch):
+    monkeypatch.setenv("NOMAD_TOKEN", TOKEN)
+    nomad.replies = replies("global")
+
+    init(*TLS_SEED, "--nomad.token-file=a", "--nomad.jobs-token-file=b")
+
+    assert [agent.credentials for agent in nomad.asked] == [Credentials(), Credentials()]
+
+
+@pytest.mark.parametrize(
+    ("flag", "message"),
+    [
+        (f"--nomad.token-file={TOKEN}", "--nomad.token-file must be the path of a file"),
+        (f"--nomad.ca-file={TOKEN}", "No such file"),
+        ("--exporter-address=http://a:1", "--exporter-address must be a host and a port"),
+        ("--web.listen-address=unix:a", "--exporter-address is required"),
+        ("--web.systemd-socket", "--exporter-address is required"),
+    ],
+)
+def test_wrong_setting_writes_nothing(init, flag, message):
+    with pytest.raises(ERRORS, match=message) as raised:
+        init(*TLS_SEED, flag)
+
+    assert TOKEN not in str(raised.value)
+    assert not Path("setup").exists()
+
+
+# Existing files.
+
+
+def test_second_run_keeps_changes_and_creates_what_is_missing(init):
+    init()
+    expected = {**written(), ALERTMANAGER: "mine"}
+    ALERTMANAGER.write_text("mine")
+    Path("setup/nomad/policy.hcl").unlink()
+
+    output = init()
+
+    assert written() == expected
+    assert re.findall(r"^(?:kept|created|replaced) .*", output.out, re.MULTILINE) == [
+        f"kept      {ALERTMANAGER}",
+        "created   setup/nomad/policy.hcl",
+    ]
+    assert "were kept: alertmanager/alertmanager.yml." in output.err
+
+
+def test_force_replaces_a_file_and_keeps_its_mode(init):
+    init()
+    expected = written()
+    ALERTMANAGER.write_text("mine")
+    ALERTMANAGER.chmod(0o600)
+
+    assert f"replaced  {ALERTMANAGER}" in init("--force").out
+    assert written() == expected
+    assert ALERTMANAGER.stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize(("flags", "is_kept"), [([], True), (["--force"], False)])
+def test_nothing_is_written_through_a_link(init, tmp_path, flags, is_kept):
+    ALERTMANAGER.parent.mkdir(parents=True)
+    ALERTMANAGER.symlink_to(tmp_path / "elsewhere")
+
+    init(*flags)
+
+    assert ALERTMANAGER.is_symlink() is is_kept
+    assert not (tmp_path / "elsewhere").exists()
+
+
+def test_full_disk_damages_no_file(init, monkeypatch):
+    def write_half(path, _):
+        path.write_text("half")
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    ALERTMANAGER.parent.mkdir(parents=True)
+    ALERTMANAGER.write_text("mine")
+    monkeypatch.setattr(Path, "write_bytes", write_half)
+
+    with pytest.raises(click.ClickException, match=f"cannot write {ALERTMANAGER}: No space left"):
+        init("--force")
+
+    assert written() == {ALERTMANAGER: "mine"}
+
+
+# The next commands.
+
+
+def test_cluster_without_acls_starts_with_the_exporter_and_its_flags(init, nomad):
+    nomad.replies = replies("global", agent_self=WITHOUT_ACLS)
+    flags = ["--nomad.ca-file", "a@b", "--nomad.discover", "--nomad.discover-filter", 'Name == "$a"', "--no-poll.jobs"]
+
+    output = init("--force", *flags, "--exporter-address=a:1")
+
+    assert commands(output)[0] == ["nomad-exporter", *flags]
+
+
+def test_cluster_with_acls_gets_a_token_of_its_own(init, nomad, monkeypatch):
+    monkeypatch.setenv("NOMAD_TOKEN", TOKEN)
+    nomad.replies = replies("global")
+
+    output = init("--nomad.discover")
+
+    apply, create, start, *_ = commands(output)
+    assert apply == ["nomad", "acl", "policy", "apply", "nomad-exporter", "setup/nomad/policy.hcl"]
+    assert create[-2:] == [">", "nomad-token)"]
+    assert start == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover", "--nomad.token-file", "nomad-token"]
+    assert "The cluster default has ACLs" in output.out
+    assert "also add --nomad.discover-allow" in output.out
+
+
+def test_acls_are_not_claimed_without_an_answer(init, nomad):
+    nomad.replies = replies("global", agent_self=REFUSED)
+
+    output = init(*TLS_SEED)
+
+    assert "If the cluster default has ACLs" in output.out
+    assert "--nomad.discover-allow" not in output.out
+
+
+def test_no_command_replaces_an_existing_token(init):
+    Path("old").write_text(TOKEN)
+
+    output = init("--nomad.token-file=old", "--nomad.jobs-token-file=new")
+
+    assert re.findall(r"-policy (\S+) .* > (\w+)", output.out) == [("nomad-exporter-jobs", "new")]
+
+
+def test_odd_directory_stays_text(init):
+    directory = "it's $HOME; #: é"
+
+    output = init(directory=directory)
+
+    assert commands(output)[0][-1] == f"{directory}/nomad/policy.hcl"
+    provisioning = yaml.safe_load(Path(directory, "grafana/provisioning/dashboards/nomad-exporter.yml").read_bytes())
+    assert provisioning["providers"][0]["options"]["path"] == f"{Path.cwd()}/it's $$HOME; #: é/grafana/dashboards"
