@@ -271,7 +271,7 @@ class Settings:
     )
     max_requests_per_second: int | None = _optional(
         "poll.max-requests-per-second",
-        "Maximum requests to all agents; longer intervals keep it (default: none).",
+        "Limit on requests to all agents, kept by polling less often (default: none).",
         parsers.count,
         metavar="NUMBER",
         has_check_flag=False,
@@ -339,7 +339,7 @@ class Settings:
         default="1000",
     )
     trust_gossip: bool = _switch(
-        "verdict.trust-gossip", "Trust gossip alone about a server: late, and blind to a full disk."
+        "verdict.trust-gossip", "Trust gossip alone about a server. Gossip lags, and misses a full disk."
     )
     critical_jobs: tuple[str, ...] = _repeated(
         "verdict.critical-jobs",
@@ -364,7 +364,7 @@ class Settings:
         has_check_flag=False,
     )
     probe_details: bool = _switch(
-        "web.probe-details", "Add names, numbers and messages to the responses to probes there.", has_check_flag=False
+        "web.probe-details", "Add names, numbers and messages to the responses at --web.probe-listen-address.", has_check_flag=False
     )
     systemd_socket: bool = _switch(
         "web.systemd-socket", "Serve on the sockets from systemd instead of --web.listen-address.", has_check_flag=False
@@ -409,7 +409,7 @@ class Settings:
     )
     max_requests: int = _setting(
         "web.max-requests",
-        "Maximum concurrent scrapes of different agents; 0 is no limit.",
+        "Maximum number of different scrapes at a time; 0 is no limit.",
         parsers.limit,
         metavar="NUMBER",
         default="40",

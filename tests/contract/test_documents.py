@@ -47,7 +47,7 @@ DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURIT
 TEXTS = {path.relative_to(ROOT).as_posix(): path.read_text() for path in DOCUMENTS if path.exists()}
 ARCHITECTURE = TEXTS["docs/architecture.md"]
 EXCERPTS = re.findall(r"```python (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL)
-README_LINES = 80
+FIRST_SCREEN_LINES = 20
 
 NAMED_BY_RELEASES = (
     "../prometheus/README.md",
@@ -146,18 +146,21 @@ def test_page_that_a_release_names_stays(link: str) -> None:
     assert is_valid_link("docs/README.md", link)
 
 
-def test_readme_is_short() -> None:
-    assert len(TEXTS["README.md"].splitlines()) <= README_LINES
+@pytest.mark.parametrize("text", ["(docs/getting-started.md)", "make demo", "make test"])
+def test_first_screen_of_the_readme_gets_a_user_started(text: str) -> None:
+    assert text in "".join(TEXTS["README.md"].splitlines()[:FIRST_SCREEN_LINES])
 
 
 @each_document
 def test_settings_exist(document: str) -> None:
-    flags = set(re.findall(r"--[a-z]++\.[a-z]+(?:[.-][a-z]+)*", TEXTS[document]))
+    # tests/system/test_init.py checks the flags of these programs against the programs themselves.
+    text = re.sub(r"^(prometheus|alertmanager|amtool) --.*", "", TEXTS[document], flags=re.MULTILINE)
+    flags = set(re.findall(r"--[a-z]++\.[a-z]+(?:[.-][a-z]+)*", text))
 
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["health", "demo"])
+@pytest.mark.parametrize("name", ["health", "demo", "init"])
 def test_options_of_commands_exist(name: str) -> None:
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
 
