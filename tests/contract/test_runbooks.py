@@ -11,7 +11,8 @@ from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import load_alerts
+from tools.docs.alerts import OFFSETS
+from tools.rules import load_alerts, load_rules
 
 ROOT = Path(__file__).parent.parent.parent
 TEXT = (ROOT / "docs" / "runbooks.md").read_text()
@@ -41,6 +42,22 @@ def test_section_has_its_parts_and_a_command(alert: str) -> None:
 def test_every_link_of_the_rules_has_its_section() -> None:
     for alert in load_alerts():
         assert alert["annotations"]["runbook_url"].endswith(f"/runbooks#{alert['alert']}")
+
+
+@pytest.mark.parametrize(("name", "offset"), OFFSETS.items())
+def test_table_adds_the_offset_that_the_rule_has(name: str, offset: str) -> None:
+    [expression] = [alert["expr"] for alert in load_alerts() if alert["alert"] == name]
+    inputs = [rule["expr"] for rule in load_rules() if "record" in rule and rule["record"] in expression]
+
+    assert any(f"offset {offset}" in each for each in (expression, *inputs))
+
+
+@pytest.mark.parametrize(("name", "wait"), [("NomadQuorumLost", "[45s]"), ("NomadAllPollsFailing", "> 20")])
+def test_rule_waits_inside_its_expression_as_the_table_says(name: str, wait: str) -> None:
+    [alert] = [alert for alert in load_alerts() if alert["alert"] == name]
+
+    assert alert["for"] == "0s"
+    assert wait in alert["expr"]
 
 
 def test_commands_use_existing_paths() -> None:

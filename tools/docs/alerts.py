@@ -2,8 +2,20 @@
 
 from __future__ import annotations
 
+from nomad_exporter.base import durations
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
+
+OFFSETS = {
+    "NomadClientsUnreachable": "5m",
+    "NomadDriverUnhealthy": "5m",
+    "NomadAllocationsQueued": "10m",
+    "NomadAllocationsPending": "10m",
+}
+"""The alerts whose expression requires that the fault was already there this long ago, which adds to their ``for``."""
+
+WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s"}
+"""The delays of the alerts that wait only inside their expression."""
 
 
 def alerts() -> str:
@@ -15,7 +27,16 @@ def alerts() -> str:
 
 def _row(alert: Rule) -> tuple[str, ...]:
     name, severity = alert["alert"], alert["labels"]["severity"]
-    return f"[`{name}`](#{name.lower()})", severity, _wait(alert["for"]), _wait(alert.get("keep_firing_for", "0s"))
+    return f"[`{name}`](#{name.lower()})", severity, _fires_after(alert), _wait(alert.get("keep_firing_for", "0s"))
+
+
+def _fires_after(alert: Rule) -> str:
+    name = alert["alert"]
+    if name in WINDOWS:
+        return WINDOWS[name]
+    if name in OFFSETS:
+        return durations.text(durations.seconds(alert["for"]) + durations.seconds(OFFSETS[name]))
+    return _wait(alert["for"])
 
 
 def _wait(duration: str) -> str:
