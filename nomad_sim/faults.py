@@ -130,7 +130,8 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "hang-state-machine": Fault(
         _cluster_method(Cluster.hang_state_machine),
-        "let the state machine of a server hang: a leader answers no writes, a follower confirms none",
+        "let the state machine of a server hang, so that a leader completes no writes, or a follower acknowledges no "
+        "Raft entries",
         "restart",
         _ALIVE,
         server_only=True,
@@ -154,7 +155,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "disconnect": Fault(
         _operation(Cluster.disconnect),
-        "partition a client whose allocations may outlast that: its node is disconnected for an hour, then down",
+        "partition a client whose jobs tolerate a disconnect: its node is disconnected for an hour, then down",
         "heal",
         client_only=True,
     ),

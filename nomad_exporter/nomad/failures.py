@@ -174,8 +174,9 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
     ),
     FailureReason.RESET: Remedy(
         "The connection was closed before the response was complete.",
-        "Check the agent's log for a restart, the path for a proxy, and the number of connections to the agent. "
-        "Then bypass the proxy, or raise Nomad's limit http_max_conns_per_client.",
+        "Check the agent's log for a restart. If a proxy between the exporter and the agent closes connections, bypass "
+        "the proxy. If the agent has too many connections from the exporter's address, raise Nomad's limit "
+        "http_max_conns_per_client.",
     ),
     FailureReason.TIMEOUT: Remedy(
         "The agent sent no complete response within --poll.timeout.",
@@ -191,7 +192,7 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file.",
     ),
     FailureReason.CERTIFICATE_EXPIRED: Remedy(
-        "The certificate of the agent or of its CA has expired, or the exporter's client certificate.",
+        "The agent's certificate, the certificate of its CA, or the exporter's client certificate has expired.",
         "Check the expiry times of the agent's certificate and of its CA, or of --nomad.cert-file if the message names "
         "the client certificate (openssl x509 -noout -enddate -in FILE). "
         "Renew the expired certificate, then reload the agent; the exporter reads its own files again. "
@@ -199,9 +200,10 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
     ),
     FailureReason.CREDENTIALS: Remedy(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
-        "Check that the file in the message is complete, and readable by the exporter. If a setting is named instead, "
-        "the path in that setting leads to no file. If neither is named, check the permissions of the agent's socket "
-        "and the firewall. Then correct the file or the permissions; the next poll uses them.",
+        "Check that the file in the message is complete, and readable by the exporter. If the message names a setting "
+        "instead of a file, the path in that setting leads to no file. If the message names no file and no setting, "
+        "check the permissions of the agent's socket and the firewall. Then correct the file or the permissions; the "
+        "next poll uses them.",
     ),
     FailureReason.UNAUTHORIZED: Remedy(
         "The agent rejected the token, or the token lacks a permission.",
@@ -218,10 +220,11 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
     ),
     FailureReason.STATUS: Remedy(
         "The agent returned an unexpected HTTP status.",
-        "Check the agent's log and the status. 404: not a Nomad agent, or one without the endpoint (/v1/agent/health "
-        "exists since Nomad 0.7); correct the address or upgrade. 429: too many connections from the exporter's "
-        "address; raise http_max_conns_per_client. 500 from a client: no server responds to it. 500 from "
-        "/v1/operator/autopilot/health: a server has a raft_protocol below 3; raise it, or unset --poll.autopilot.",
+        "Check the agent's log, and the status in the message. With 404, correct the address, or upgrade a Nomad that "
+        "lacks the endpoint (/v1/agent/health exists since Nomad 0.7). With 429, raise http_max_conns_per_client, "
+        "because the agent has too many connections from the exporter's address. With 500 from a client, check why no "
+        "server responds to that client. With 500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on "
+        "every server, or unset --poll.autopilot.",
     ),
     FailureReason.GATEWAY: Remedy(
         "A gateway in front of the agent (a proxy or load balancer) returned 502, 503 or 504 without a response of "
@@ -236,9 +239,10 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "Then correct the address, or bypass a proxy that alters responses.",
     ),
     FailureReason.TOO_LARGE: Remedy(
-        "The response is larger than the exporter accepts, or lists more servers.",
-        "Check that a Nomad agent listens at this address. "
-        "Then correct the address or, for a Nomad agent, report the size of the response as a bug.",
+        "The response is larger than the exporter accepts, or lists too many servers, nodes or jobs.",
+        "Check that a Nomad agent listens at this address. If another service listens there, correct the address. "
+        "Otherwise your cluster exceeds a limit of the exporter that no setting changes, so please report the size of "
+        "the response as a bug.",
     ),
     FailureReason.DECODE: Remedy(
         "The response is not what a Nomad agent returns from this endpoint.",
@@ -249,8 +253,8 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "A Nomad agent with another ID answers at the address that discovery has for the agent. Its answers are "
         "discarded.",
         "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
-        "Otherwise the agent's address leads elsewhere from here. Then correct its advertise.http, or list the agent "
-        "under agents in --config.file.",
+        "Otherwise the address that the agent advertises leads the exporter to another agent. In that case, correct "
+        "the agent's advertise.http, or list the agent with its right address in --config.file.",
     ),
     FailureReason.INTERNAL: Remedy(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",

@@ -100,8 +100,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.NOT_DISCOVERED: ReasonRow(
         _ALL,
-        "The exporter does not know the agents that the question is about: no address for discovery has answered since "
-        "the exporter started, or the agents are refused. Nomad itself may work.",
+        "The exporter does not know the agents that the question is about. Either no address for discovery has "
+        "answered since the exporter started, or the exporter is not allowed to contact the agents that it has found. "
+        "Nomad itself may work.",
         "Wait a few seconds. If the reason persists, fix the failure or the refusal that the status page names. Stop "
         "no server meanwhile.",
         is_conclusive=False,
@@ -123,20 +124,23 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.POLL_ERROR: ReasonRow(
         (Question.LIVE, Question.READY),
         "A poll that the verdict needs failed, although the agent may be healthy: for example, a certificate or the "
-        "token was rejected, a host name was not resolved, or the response was not Nomad's. The agent is not live only "
-        "if a gateway responded in its place to --verdict.failure-threshold polls in a row.",
+        "token was rejected, a host name was not resolved, or the response was not Nomad's. After such a failure, the "
+        "agent normally stays live. It stops being live only if a proxy or load balancer has returned 502, 503 or 504 "
+        "for --verdict.failure-threshold polls in a row.",
         "Fix the failure of the poll that the message names. The exporter's log has its remedy. Restarting the agent "
-        "does not help, unless the failure is gateway and the agent is down.",
+        "does not help, unless the agent is down behind a proxy or load balancer.",
         is_conclusive=False,
     ),
     VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
         "It is not clear which agent the answers are about. Different agents answer at the agent's address in turn, as "
         "behind a load balancer. Or another agent answers at the address of a discovered one. Or, for quorum, a client "
-        "has the name of a server.",
+        "has the name of a server. In that case, ask an exporter that monitors the server under this name, or rename "
+        "the client.",
         "Check what the agent's address refers to. Then set the address of one agent, not of a load balancer, and list "
         "every other agent with an address of its own. The reason ends with a reload that changes the address, or "
-        f"after {RECOVERY_ANSWERS} answers to self in a row from one agent.",
+        f"after the same agent has answered {RECOVERY_ANSWERS} polls of /v1/agent/self in a row (five minutes by "
+        "default).",
         is_conclusive=False,
     ),
     VerdictReason.NO_LEADER: ReasonRow(
@@ -144,7 +148,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         "The server knows no leader, or the leader that it knows is not healthy: for example, it responds but applies "
         "nothing.",
         "Wait a few seconds for an election. If the reason persists, check which servers are down or cut off (nomad "
-        "server members) and bring them back. Do not restart servers that are running.",
+        "server members) and bring them back. Do not restart servers that are running. But if /health/quorum says that "
+        "the leader applies nothing, restart only that leader.",
     ),
     VerdictReason.LEADER_UNREACHABLE: ReasonRow(
         _READY,
@@ -179,9 +184,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.RAFT_APPLY_LAG: ReasonRow(
         _READY,
-        "The server responds, but does not keep up with its leader: it does not store what the leader commits, as with "
-        "a full disk, its state machine hangs, or it has more than --verdict.max-apply-lag committed entries left to "
-        "apply. It does not count as a voter that can replace another one.",
+        "The server responds, but does not keep up with its leader. It may be unable to store what the leader commits, "
+        "as with a full disk. Or its state machine hangs, or has more than --verdict.max-apply-lag committed entries "
+        "left to apply. Such a server does not count as a healthy voter.",
         "Wait if the server has just started. If the reason persists, check the server's disk (df -h), its log and its "
         "load. Stop no other server until this one is ready.",
     ),
@@ -194,38 +199,41 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     VerdictReason.UNKNOWN: ReasonRow(
         _QUORUM,
         "No server of the agent's cluster has recently reported its Raft configuration.",
-        "Check why polls of self and members fail: the exporter's log has each failure with its remedy. Do not stop "
-        "the server meanwhile.",
+        "Check why polls of /v1/agent/self and /v1/agent/members fail. The exporter's log has each failure with its "
+        "remedy. Do not stop the server meanwhile.",
         is_conclusive=False,
     ),
     VerdictReason.CONFLICTING_VIEWS: ReasonRow(
         _QUORUM,
         "Healthy servers reported different leaders or voters in two polls in a row, or more than four sets of voters "
         "at once.",
-        "If the servers belong to several Nomad clusters, set the key cluster of each agent in --config.file. "
-        "Otherwise compare the peers on each server (nomad operator raft list-peers -stale). If they differ, the "
-        "cluster may have split in two: stop no server until the servers agree.",
+        "If the servers belong to several Nomad clusters, give each cluster its own name. To do that, set the key "
+        "cluster in each agent's entry in --config.file. If they belong to one cluster, compare the peers on each "
+        "server (nomad operator raft list-peers -stale). If the peers differ, the cluster may have split in two: stop "
+        "no server until the servers agree.",
     ),
     VerdictReason.QUORUM_LOST: ReasonRow(
         _QUORUM,
-        "Too few voters respond and store entries for a quorum. The cluster takes no writes until more voters return, "
-        "unless the voters are cut off only from the exporter.",
+        "So many voters have stopped responding or storing Raft entries that the rest is not a quorum. The cluster "
+        "takes no writes until more voters return, unless the voters are cut off only from the exporter.",
         "Stop no server. Bring back the voters that do not respond, and do not restart a server that only lacks a "
         f"leader. {LAST_RESORT}",
     ),
     VerdictReason.INSUFFICIENT_EVIDENCE: ReasonRow(
         _QUORUM,
-        "Too few voters are proven healthy, although the others may be: a source of evidence has no answer, the leader "
-        "is not monitored, a server seems to be behind, or gossip is the only evidence, which is up to 47 seconds old.",
+        "The exporter cannot confirm that enough voters are healthy, although they may be. This happens if a poll has "
+        "no recent answer, if the leader is not monitored, or if a server seems to be behind the leader. It also "
+        "happens if a voter is known only from gossip, which can be 47 seconds out of date.",
         "Ask again in a few seconds. If the reason persists, check that every server responds (nomad server members) "
-        "before you stop the server. For a lasting fix, monitor every server with a token for node:read, or set "
-        "--poll.autopilot; or accept gossip as the only evidence with --verdict.trust-gossip, which does not show "
-        "whether a server still stores entries.",
+        "before you stop the server. For a lasting fix, monitor every server with a token for node:read. Do not base a "
+        "restart on --poll.autopilot or --verdict.trust-gossip alone, because both count a dead server as healthy for "
+        "a while.",
         is_conclusive=False,
     ),
     VerdictReason.WOULD_LOSE_QUORUM: ReasonRow(
         _QUORUM,
-        "Without the server, too few healthy voters would remain. One or two voters are never enough.",
+        "Without the server, too few healthy voters would remain. A cluster with only one or two voters cannot spare "
+        "any voter.",
         "Do not stop the server until the other voters are healthy again, or new servers are added.",
     ),
 }

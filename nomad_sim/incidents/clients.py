@@ -61,7 +61,7 @@ CLIENT_CUT_OFF = Incident(
 
 CLIENT_CUT_OFF_ACL = Incident(
     "client-cut-off-acl",
-    "With ACLs, a client partitioned from all servers cannot resolve tokens; only its health responds.",
+    "With ACLs, a client partitioned from all servers cannot validate tokens, so only its health endpoint responds.",
     (
         Step(
             "The client is partitioned. When its cached token has expired, only its health responds.",

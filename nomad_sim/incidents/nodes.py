@@ -34,7 +34,7 @@ def _docker(*, is_healthy: bool) -> Expectation:
 
 CLIENT_DISCONNECTED = Incident(
     "client-disconnected",
-    "A client is partitioned, and Nomad waits for it because a job has a block disconnect.",
+    "A client is partitioned, and Nomad waits for it because a job has a disconnect block.",
     (
         Step(
             "The client is partitioned. The servers list it as disconnected, and not as down.",
@@ -71,7 +71,8 @@ CLIENT_REPLACED = Incident(
 
 CLIENT_INELIGIBLE = Incident(
     "client-ineligible",
-    "A client stays ineligible after maintenance. The alert needs half of the clients, so at most two in all.",
+    "A client stays ineligible after maintenance. The alert needs half of the clients to be ineligible, so it fires "
+    "only with one or two clients.",
     (
         Step(
             "The client is made ineligible. It stays ready, but gets no new allocations.",

@@ -46,7 +46,8 @@ DISK_FULL = Incident(
 
 STATE_MACHINE_HUNG = Incident(
     "state-machine-hung",
-    "The leader's state machine hangs: the leader keeps its followers, but answers no writes.",
+    "The leader's state machine hangs: the leader keeps its followers, but answers no writes. It is then killed, so "
+    "that another server takes over.",
     (
         Step(
             "Writes wait in the leader's queue. Whether the leader works is unknown, so no follower can be stopped.",

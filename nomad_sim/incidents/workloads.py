@@ -73,7 +73,8 @@ JOB_DOES_NOT_FIT = Incident(
 
 TASK_CRASHES = Incident(
     "task-crashes",
-    "The tasks of a job crash at each start: Nomad restarts one for ever, and replaces the other.",
+    "Both tasks of a job crash at each start. Nomad keeps restarting one task, and replaces the allocation of the "
+    "other task.",
     (
         Step(
             "A job is submitted, and its tasks crash. Only Nomad's own telemetry counts the restarts (--prometheus).",

@@ -128,7 +128,8 @@ LIMITS = (
         "the rest is left out, and counted in `nomad_exporter_omitted_families`",
     ),
     Limit(
-        "distinct series of one agent in an hour, counting only metrics with labels of their own",
+        "distinct series of one agent in an hour, counting only unknown statistics and series with labels other than "
+        "`agent` and `nomad_cluster`",
         str(render.SERIES_PER_HOUR),
         _OMITTED,
     ),
@@ -193,8 +194,8 @@ LIMITS = (
     ),
     Limit(
         "time to connect to an agent",
-        f"half of the timeout, or {durations.text(sockets.MIN_CONNECT_SECONDS)} if that is more and the timeout "
-        "allows it",
+        f"half of the poll's timeout, but at least {durations.text(sockets.MIN_CONNECT_SECONDS)}, and never more than "
+        "the whole timeout",
         "the poll fails with `timeout`",
     ),
     Limit(
@@ -215,7 +216,7 @@ LIMITS = (
     ),
     Limit("polls that run at the same time", f"{timetable.CAPACITY:,}", "the other polls start late"),
     Limit(
-        "polls that run at the same time, of endpoints that timed out the last time",
+        "concurrent polls of endpoints whose previous poll has timed out",
         str(timetable.CAPACITY - timetable.RESERVE),
         "the other polls start late",
     ),

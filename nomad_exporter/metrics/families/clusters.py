@@ -64,7 +64,7 @@ def _by_label(counts: Mapping[L, int] | None) -> Samples:
 CLUSTERS: tuple[Family[ClusterState], ...] = (
     _of_cluster(
         "state",
-        "Condition of the cluster: 1 for the first that applies, 0 for the others.",
+        "State of the cluster: 1 for the current state, 0 for the others.",
         lambda cluster: states(cluster.status, ClusterStatus),
         ("state",),
     ),

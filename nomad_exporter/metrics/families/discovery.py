@@ -88,7 +88,7 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
     ),
     Family(
         "nomad_exporter_discovery_answering_seeds",
-        "Seeds that answered for this region in the last discovery; a start needs at least one.",
+        "Seeds that answered in the last discovery; at 0, a restarted exporter would find no agent.",
         "discovery",
         _answering_seeds,
         ("nomad_cluster", "nomad_region"),

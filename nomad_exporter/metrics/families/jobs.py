@@ -150,7 +150,7 @@ _OF_EACH_JOB = (
     ),
     _of_job(
         "state",
-        "Current state of the job, and in condition how much is affected; always 1.",
+        "Current state of the job; the label condition says how much is affected; always 1.",
         "verdict",
         lambda judged: info(judged.verdict.state, judged.verdict.condition),
         ("state", "condition"),

@@ -120,7 +120,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
     ),
     _of_node(
         "name_info",
-        "Own name of the node, in member; absent if the label agent is that name.",
+        "Nomad's name for the node, in the label member; absent if it equals the label agent.",
         "Name",
         lambda judged: info(judged.node.own_name),
         ("member",),

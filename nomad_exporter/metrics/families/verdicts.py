@@ -140,7 +140,7 @@ VERDICTS: tuple[Family[AgentAtScrape], ...] = (
     ),
     Family(
         "nomad_exporter_token_validity_seconds",
-        "Time from the issue of this token to its expiry.",
+        "Lifetime of the ACL token sent to the agent, from its creation to its expiry.",
         "polls",
         _token_validity,
     ),

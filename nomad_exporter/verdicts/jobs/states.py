@@ -101,8 +101,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.ROLLED_BACK: StateRow(
         _OK,
-        "The job runs, but not in the version that was submitted last. That deployment has failed, and Nomad has "
-        "reverted the job.",
+        "The job runs, but not in the version that was submitted last. The deployment of that version has failed, and "
+        "Nomad has reverted the job.",
         "Find out why the allocations of the failed version did not become healthy before you submit it again.",
     ),
     JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
@@ -175,7 +175,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.DEPLOYMENT_FAILED: StateRow(
         _BY_COUNTS,
-        "A deployment has failed. The job was not reverted, or the canaries of the revert wait for promotion.",
+        "A deployment has failed. Either Nomad has not reverted the job, or the restored version has canaries that "
+        "wait for promotion.",
         "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version.",
     ),
     JobState.FAILED: StateRow(
@@ -195,7 +196,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.UNREAD: StateRow(
         (Condition.UNKNOWN,),
-        "Facts about the job were not read, and the other facts show no fault.",
+        "The exporter has read only a part of the job's data, and that part shows no fault.",
         "If this lasts, check that the exporter's token has the capability read-job-scaling in the job's namespace, "
         "and read the exporter's log.",
     ),
