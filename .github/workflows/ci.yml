@@ -26,7 +26,7 @@ jobs:
           init-shell: none
       - run: .ci/run
 
-  # The quick tests on every other supported Python, as in `make pythons`.
+  # What depends on the version of Python: the unit and contract tests.
   python:
     runs-on: ubuntu-latest
     timeout-minutes: 30
@@ -36,8 +36,9 @@ jobs:
         python: ["3.12", "3.13", "3.14"]
     container:
       image: python:${{ matrix.python }}-bookworm
+      options: --privileged # A test calls unshare.
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: make unit
+      - run: make test

@@ -35,13 +35,14 @@ def test_everything_runs_on_the_oldest_python_only() -> None:
     assert "strategy" not in CI["all"]
 
 
-def test_other_pythons_run_the_quick_tests() -> None:
-    assert commands(CI["python"]) == ["make unit"]
+def test_other_pythons_run_the_unit_and_contract_tests() -> None:
+    assert commands(CI["python"]) == ["make test"]
     assert CI["python"]["strategy"]["matrix"]["python"] == list(SUPPORTED[1:])
 
 
-def test_tests_may_call_unshare() -> None:
-    assert "--privileged" in CI["all"]["container"]["options"].split()
+@pytest.mark.parametrize("job", CI)
+def test_tests_may_call_unshare(job: str) -> None:
+    assert "--privileged" in CI[job]["container"]["options"].split()
 
 
 def test_clone_from_which_pip_installs_is_not_shallow() -> None:
