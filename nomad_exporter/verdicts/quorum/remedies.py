@@ -14,7 +14,7 @@ from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.reasons import LAST_RESORT
 
 LIST_EVERY_SERVER = (
-    "List every server in --config.file, or set --poll.autopilot. Until then, check that every server responds (nomad "
+    "List every server in --config.file, or set --nomad.discover. Until then, check that every server responds (nomad "
     "server members) before you stop this one."
 )
 """The remedy if the exporter monitors only one server of a cluster."""
@@ -84,7 +84,8 @@ def shortage_remedy(state: QuorumState) -> str:
         return "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
     unresponsive = _lost_voters(state, Loss.UNRESPONSIVE)
     if unresponsive:
-        return f"Do not stop the server. Bring back {format_names(state, unresponsive)} first, or add new servers."
+        names = format_names(state, unresponsive)
+        return f"Do not stop any server that responds. Bring back {names} first, or add new servers."
     return ""
 
 
