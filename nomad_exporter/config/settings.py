@@ -292,7 +292,7 @@ class Settings:
     autopilot: bool = _switch("poll.autopilot", "Also poll autopilot's health (operator:read, Raft protocol 3).")
     jobs: bool | None = _switch_with_negation(
         "poll.jobs",
-        "Monitor jobs (default: with a jobs token, or with discovery of clients).",
+        "Monitor jobs (default: on if there is a jobs token, or clients are discovered).",
         has_check_flag=False,
     )
     jobs_interval: float | None = _optional(
@@ -339,7 +339,7 @@ class Settings:
         default="1000",
     )
     trust_gossip: bool = _switch(
-        "verdict.trust-gossip", "Trust gossip alone about a server. Gossip lags, and misses a full disk."
+        "verdict.trust-gossip", "Let gossip alone prove a voter healthy. A dead server can then look healthy."
     )
     critical_jobs: tuple[str, ...] = _repeated(
         "verdict.critical-jobs",
@@ -364,7 +364,9 @@ class Settings:
         has_check_flag=False,
     )
     probe_details: bool = _switch(
-        "web.probe-details", "Add names, numbers and messages to the responses at --web.probe-listen-address.", has_check_flag=False
+        "web.probe-details",
+        "Add names, numbers and messages to the responses at --web.probe-listen-address.",
+        has_check_flag=False,
     )
     systemd_socket: bool = _switch(
         "web.systemd-socket", "Serve on the sockets from systemd instead of --web.listen-address.", has_check_flag=False
@@ -409,7 +411,7 @@ class Settings:
     )
     max_requests: int = _setting(
         "web.max-requests",
-        "Maximum number of different scrapes at a time; 0 is no limit.",
+        "Maximum concurrent scrapes with ?agent; 0 is no limit.",
         parsers.limit,
         metavar="NUMBER",
         default="40",

@@ -23,7 +23,7 @@ SCRAPES = "scrapes"
 VERDICTS = "verdicts"
 PAGES = "pages"
 
-_BRIDGE_SUMMARY = "what Nomad would answer to its own health request, without delay"
+_BRIDGE_SUMMARY = "the health bridge: the agent's cached answer to /v1/agent/health"
 
 _METRICS = Route(
     path="/metrics",
@@ -58,7 +58,7 @@ _LINKED = (
     _verdict(
         path="/health/quorum",
         handler=quorum,
-        summary="the verdict quorum; without ?agent and with several agents, about each cluster or those of ?cluster",
+        summary="the verdict quorum: whether a server is safe to stop, or whether each cluster can lose a voter",
         has_strict_query=True,
         is_slow=has_several_agents,
     ),
@@ -78,7 +78,7 @@ _LINKED = (
     _probe(
         path="/-/healthy",
         handler=healthy,
-        summary="200 while polls start and end, whatever their outcome; for the exporter's liveness probe",
+        summary="200 while the exporter keeps polling, even if the polls fail; for the exporter's liveness probe",
         title="Exporter healthy",
     ),
     _probe(
