@@ -61,7 +61,9 @@ def test_missing_tolerance_names_the_server_to_bring_back() -> None:
     fleet = cluster(3)
     fleet = {**fleet, "s3": dead(fleet["s3"])}
 
-    assert quorum(fleet, "s1").remedy == "Do not stop any server that responds. Bring back s3 first, or add new servers."
+    assert (
+        quorum(fleet, "s1").remedy == "Do not stop any server that responds. Bring back s3 first, or add new servers."
+    )
 
 
 def test_server_that_responds_without_a_leader_is_not_called_dead() -> None:
