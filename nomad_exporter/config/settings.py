@@ -292,7 +292,7 @@ class Settings:
     autopilot: bool = _switch("poll.autopilot", "Also poll autopilot's health (operator:read, Raft protocol 3).")
     jobs: bool | None = _switch_with_negation(
         "poll.jobs",
-        "Monitor jobs (default: on if there is a jobs token, or clients are discovered).",
+        "Monitor jobs (default: on with a jobs token or discovery of clients).",
         has_check_flag=False,
     )
     jobs_interval: float | None = _optional(
@@ -339,7 +339,7 @@ class Settings:
         default="1000",
     )
     trust_gossip: bool = _switch(
-        "verdict.trust-gossip", "Let gossip alone prove a voter healthy. A dead server can then look healthy."
+        "verdict.trust-gossip", "Let gossip alone prove a voter healthy. A dead server may look healthy."
     )
     critical_jobs: tuple[str, ...] = _repeated(
         "verdict.critical-jobs",
