@@ -29,7 +29,7 @@ if Nomad cannot be reached, and then says what it has assumed.
 The files contain no secret. A file that already exists is kept, unless you pass --force."""
 
 _EXPORTER_FLAGS = f"{__name__}.exporter_flags"
-"""The key in click's ``Context.meta`` of the words on the command line that set the exporter's settings."""
+"""The key under which click's ``Context.meta`` holds the exporter's flags, as the user typed them."""
 
 
 def command() -> click.Command:
@@ -65,7 +65,7 @@ class _Command(HelpfulCommand):
 
 
 def _exporter_flags(texts: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the words that set the exporter's settings to ``texts``, which click has not converted. Mask passwords."""
+    """Yield the exporter's flags and their values, with passwords masked. ``texts`` has the typed values by option."""
     for option in options():
         if option.name not in texts:
             continue

@@ -1,4 +1,4 @@
-"""The commands that ``init`` prints. Every other line is a comment, and every path is quoted for a shell."""
+"""The commands that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def format_next_steps(
     ``flags`` are the words on the command line that set the exporter's settings.
     ``is_listed_in_file`` says whether the configuration file lists the agents, so that flags about agents do not apply.
     """
-    steps = [_create_tokens(directory, cluster) for cluster in clusters if cluster.has_acls is not False]
+    steps = [_create_tokens(directory, cluster) for cluster in clusters if cluster.may_have_acls]
     steps += [
         _start_exporter(endpoint, clusters, flags, is_listed_in_file=is_listed_in_file),
         _start_prometheus(directory),
@@ -67,7 +67,7 @@ def _start_exporter(
 ) -> Iterator[str]:
     yield f"# Start the exporter with the same environment variables, and open {endpoint.url}/"
     words = ["nomad-exporter", *flags]
-    if any(cluster.has_acls is not False for cluster in clusters):
+    if any(cluster.may_have_acls for cluster in clusters):
         yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
         words.insert(0, "NOMAD_TOKEN=")
     if is_listed_in_file:
@@ -91,7 +91,7 @@ def _start_exporter(
 
 
 def _may_lack_token_file(cluster: Cluster) -> bool:
-    return cluster.has_acls is not False and not all(agent.credentials.token_file for agent in cluster.agents)
+    return cluster.may_have_acls and not all(agent.credentials.token_file for agent in cluster.agents)
 
 
 def _would_need_allow(cluster: Cluster) -> bool:

@@ -100,7 +100,8 @@ def _jobs_of_discovered_agents(cluster: Cluster) -> Iterator[ScrapeJob]:
             if may_have_tls(seed.agent):
                 tls = replace(seed.agent.tls, server_name=required_server_name(seed, role, region))
             job = ScrapeJob(name=f"nomad-{role}s", tls=tls, role=str(role), except_agents=listed_names)
-            # A single region is not selected. If it was guessed wrongly, the scrapes then fail instead of vanishing.
+            # Filter by region only if there are several. A single region may be a wrong guess, and a filter would then
+            # drop all targets silently. Without the filter, the scrapes fail visibly.
             if len(seeds) > 1:
                 job = replace(job, name=f"{job.name}-{region}", region=region)
             yield job

@@ -11,6 +11,7 @@ from functools import partial
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import Config
+from nomad_exporter.discovery.cluster import by_cluster
 from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import ask_first_that_fits, tls_attempts
 from nomad_exporter.discovery.trust import Seed
@@ -60,22 +61,25 @@ class Cluster:
             return None
         return any(answers)
 
+    @property
+    def may_have_acls(self) -> bool:
+        """Whether the cluster has ACLs, or it is not known."""
+        return self.has_acls is not False
+
 
 def survey_clusters(config: Config) -> list[Cluster]:
     """Ask all clusters at the same time, and return them sorted by name. A failure becomes a part of the result."""
-    seeds: dict[str, list[Seed]] = defaultdict(list)
-    for seed in config.seeds:
-        seeds[seed.agent.cluster].append(seed)
+    seeds = by_cluster(config.seeds)
     listed: dict[str, list[Agent]] = defaultdict(list)
     for agent in config.agents:
-        # The own agent is the seed itself, which the scrape jobs of the seed cover.
+        # With --nomad.agent-name, the seed is also a listed agent. It needs no scrape job of its own.
         if agent.name != config.own_agent:
             listed[agent.cluster].append(agent)
     names = sorted({*seeds, *listed})
 
     attempts = {seed.agent: tls_attempts(seed, None) for seed in config.seeds}
     for name in names:
-        if not seeds[name]:
+        if name not in seeds:
             first_agent = listed[name][0]
             attempts[first_agent] = [first_agent]
     ask = partial(_ask, _context_without_tokens(config.poll.timeout))
@@ -83,7 +87,9 @@ def survey_clusters(config: Config) -> list[Cluster]:
     with ThreadPoolExecutor(MAX_THREADS) as threads:
         for agent, finding in zip(attempts, threads.map(ask, attempts.values()), strict=True):
             findings[agent.cluster][agent] = finding
-    return [Cluster(name=name, seeds=seeds[name], listed=listed[name], findings=findings[name]) for name in names]
+    return [
+        Cluster(name=name, seeds=seeds.get(name, ()), listed=listed[name], findings=findings[name]) for name in names
+    ]
 
 
 def _context_without_tokens(timeout: float) -> RoundContext:
