@@ -21,7 +21,7 @@ from nomad_exporter.base.text import printable
 from tests.support.agents import RecordedAgent, scripted
 from tests.support.exporter import POLL_ONCE, Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
-from tests.support.queries import JOINS
+from tests.support.queries import AGENT_TO_MEMBER, LEADER_TO_MEMBER, MEMBER_TO_RAFT_SERVER
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
 
@@ -195,7 +195,7 @@ def test_timestamps_of_polls_are_unix_times(scraped: Scraped) -> None:
 
 
 def test_agent_is_joined_with_its_gossip_member(scraped: Scraped) -> None:
-    assert scraped.query(JOINS["Agent to member"], "agent", "member", "status") == [
+    assert scraped.query(AGENT_TO_MEMBER, "agent", "member", "status") == [
         ("lone", "bacon-mac.global", "alive", 1.0),
         ("s1", "s1.global", "alive", 1.0),
         ("s2", "s2.global", "alive", 1.0),
@@ -210,11 +210,11 @@ def test_member_is_joined_with_its_raft_server(scraped: Scraped) -> None:
         expected.append((agent, "s2.global", "Nonvoter", 1.0))
         expected.append((agent, "s3.global", "Voter", 1.0))
 
-    assert scraped.query(JOINS["Member to Raft server"], "agent", "member", "suffrage") == expected
+    assert scraped.query(MEMBER_TO_RAFT_SERVER, "agent", "member", "suffrage") == expected
 
 
 def test_leader_is_joined_with_its_member_name(scraped: Scraped) -> None:
-    assert scraped.query(JOINS["Leader to member"], "agent", "member") == [
+    assert scraped.query(LEADER_TO_MEMBER, "agent", "member") == [
         ("lone", "bacon-mac.global", 1.0),
         ("s1", "s1.global", 1.0),
         ("s2", "s1.global", 1.0),
