@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.support.real_tools import require_tool
+from tests.support.real_tools import require_tool, skip_or_fail
 
 
 def require_unshare() -> str:
@@ -20,9 +20,6 @@ def require_unshare() -> str:
     unshare = require_tool("unshare")
     # Root in an ordinary container lacks CAP_SYS_ADMIN.
     trial = subprocess.run([unshare, "--mount", "--pid", "--fork", "true"], capture_output=True, text=True, check=False)
-    if trial.returncode == 0:
-        return unshare
-    reason = f"requires CAP_SYS_ADMIN, as in a container with --privileged ({trial.stderr.strip()})"
-    if os.environ.get("REQUIRE_REAL_PARTS"):
-        pytest.fail(reason)
-    pytest.skip(reason)
+    if trial.returncode != 0:
+        skip_or_fail(f"requires CAP_SYS_ADMIN, as in a container with --privileged ({trial.stderr.strip()})")
+    return unshare

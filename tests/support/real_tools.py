@@ -33,7 +33,12 @@ def require_file(path: Path) -> Path:
     return path if path.exists() else _missing(path.name)
 
 
-def _missing(part: str) -> NoReturn:
+def skip_or_fail(reason: str) -> NoReturn:
+    """Skip the test because this machine lacks something, or fail the test if REQUIRE_REAL_PARTS is set."""
     if os.environ.get("REQUIRE_REAL_PARTS"):
-        pytest.fail(f"{part} is not installed, and REQUIRE_REAL_PARTS is set")
-    pytest.skip(f"{part} is not installed")
+        pytest.fail(f"{reason}, and REQUIRE_REAL_PARTS is set")
+    pytest.skip(reason)
+
+
+def _missing(part: str) -> NoReturn:
+    skip_or_fail(f"{part} is not installed")
