@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import quote_plus
 
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.endpoint import Endpoint
@@ -15,7 +16,7 @@ from nomad_exporter.discovery.trust import needs_allow
 from nomad_exporter.nomad.agent import Credentials
 
 SUGGESTED_TOKEN_FILE = Path("nomad-token")
-"""Where the token goes if the settings name no file."""
+"""Where the token goes if flags or variables configure the cluster, and name no token file."""
 
 
 def format_next_steps(
@@ -26,7 +27,11 @@ def format_next_steps(
     ``flags`` are the words on the command line that set the exporter's settings.
     ``is_listed_in_file`` says whether the configuration file lists the agents, so that flags about agents do not apply.
     """
-    steps = [_create_tokens(directory, cluster) for cluster in clusters if cluster.may_have_acls]
+    steps = []
+    for cluster in clusters:
+        if cluster.may_have_acls:
+            suggested_file = _suggest_token_file(cluster) if is_listed_in_file else SUGGESTED_TOKEN_FILE
+            steps.append(_create_tokens(directory, cluster, suggested_file))
     steps += [
         _start_exporter(endpoint, clusters, flags, is_listed_in_file=is_listed_in_file),
         _start_prometheus(directory),
@@ -38,13 +43,21 @@ def format_next_steps(
     return "\n\n".join(paragraphs) + "\n"
 
 
-def _create_tokens(directory: Path, cluster: Cluster) -> Iterator[str]:
+def _suggest_token_file(cluster: Cluster) -> Path:
+    """Return a token file for a cluster of the configuration file. No other cluster gets the same token file."""
+    name = f"{SUGGESTED_TOKEN_FILE}-{quote_plus(cluster.name)}"
+    # The path is absolute, because the configuration file may be in another directory.
+    return Path.cwd() / name
+
+
+def _create_tokens(directory: Path, cluster: Cluster, suggested_file: Path) -> Iterator[str]:
+    environment = "with its address in NOMAD_ADDR and its management token in NOMAD_TOKEN"
     if cluster.has_acls:
-        yield f"# The cluster {cluster.name} has ACLs. Run this with its management token in NOMAD_TOKEN:"
+        yield f"# The cluster {cluster.name} has ACLs. Run this {environment}:"
     else:
-        yield f"# If the cluster {cluster.name} has ACLs, run this with its management token in NOMAD_TOKEN:"
+        yield f"# If the cluster {cluster.name} has ACLs, run this {environment}:"
     credentials = [agent.credentials for agent in cluster.agents]
-    token_files = {each.token_file or SUGGESTED_TOKEN_FILE for each in credentials}
+    token_files = {each.token_file or suggested_file for each in credentials}
     yield from _apply_policy("nomad-exporter", directory / files.POLICY, token_files)
     jobs_token_files = {each.jobs_token_file for each in credentials if each.jobs_token_file}
     if jobs_token_files:
@@ -72,7 +85,8 @@ def _start_exporter(
         words.insert(0, "NOMAD_TOKEN=")
     if is_listed_in_file:
         for cluster in filter(_may_lack_token_file, clusters):
-            yield f"# If the cluster {cluster.name} has ACLs, first set its token_file in the configuration file."
+            token_file = _quote(_suggest_token_file(cluster))
+            yield f"# If the cluster {cluster.name} has ACLs, first set its token_file to {token_file}"
         yield shlex.join(words)
         return
 

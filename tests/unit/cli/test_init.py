@@ -351,6 +351,21 @@ def test_cluster_without_acls_starts_with_the_exporter_and_its_flags(init, nomad
     assert commands(output)[0] == ["nomad-exporter", *flags]
 
 
+def test_each_cluster_gets_another_token_file(init, nomad):
+    nomad.replies = replies("global")
+    file_names = {"../east": "nomad-token-..%2Feast", "default": "nomad-token-default", "west": "nomad-token-west"}
+    agents = [
+        {"name": "s1", "address": f"http://10.0.{number}.1:4646", "cluster": cluster}
+        for number, cluster in enumerate(file_names)
+    ]
+
+    output = init(config_file(agents=agents))
+
+    written = [words[-1].removesuffix(")") for words in commands(output) if "create" in words]
+    assert written == [str(Path.cwd() / name) for name in file_names.values()]
+    assert f"If the cluster west has ACLs, first set its token_file to {Path.cwd()}/nomad-token-west" in output.out
+
+
 def test_cluster_with_acls_gets_a_token_of_its_own(init, nomad, monkeypatch):
     monkeypatch.setenv("NOMAD_TOKEN", TOKEN)
     nomad.replies = replies("global")
