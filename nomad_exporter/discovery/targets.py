@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.nomad.agent import Address, advertised_address
+from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF
 
@@ -17,16 +17,23 @@ _EMPTY_ANSWER = AgentSelf(frozenset())
 def target_address(snapshot: Snapshot) -> Address | None:
     """Return the address at which Prometheus reaches an agent; None if no such address is known.
 
-    Usually that is the address that the exporter polls. But Prometheus may be unable to reach a listed agent at a
-    loopback address, at a Unix socket or behind a proxy. For such an agent, return the address that it advertises.
+    That is either the address that the exporter polls, or the address that the agent advertises.
     """
     if snapshot.other_agent:
         return None  # Prometheus would store the telemetry of another agent under this name.
     agent = snapshot.agent
-    if agent.is_discovered or not (agent.proxy or agent.address.is_local):
+    if is_scraped_at_polled_address(agent):
         return agent.address
     answer = snapshot[SELF].answer or _EMPTY_ANSWER
     return advertised_address("https" if answer.tls_http else "http", answer.http_address)
+
+
+def is_scraped_at_polled_address(agent: Agent) -> bool:
+    """Return whether Prometheus gets the address that the exporter polls.
+
+    Prometheus may be unable to reach a listed agent at a loopback address, at a Unix socket or behind a proxy.
+    """
+    return agent.is_discovered or not (agent.proxy or agent.address.is_local)
 
 
 def target_role(snapshot: Snapshot) -> str:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.cli.init.survey import Cluster
 from nomad_exporter.discovery.seeds import DEFAULT_REGION
+from nomad_exporter.discovery.targets import is_scraped_at_polled_address
 from nomad_exporter.discovery.trust import Seed, required_server_name
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.models import Role
@@ -123,8 +124,7 @@ def _jobs_of_listed_agents(cluster: Cluster) -> Iterator[ScrapeJob]:
 def _tls_of_listed_agent(agent: Agent) -> Tls | None:
     if not may_have_tls(agent):
         return None
-    # /sd has the advertised address of such an agent, but the certificate is known to name only the configured host.
-    has_other_target = agent.proxy or agent.address.is_local
-    if has_other_target and not agent.tls.server_name:
-        return replace(agent.tls, server_name=agent.address.http_host)
-    return agent.tls
+    if agent.tls.server_name or is_scraped_at_polled_address(agent):
+        return agent.tls
+    # /sd has the advertised address of this agent, but the certificate is known to name only the configured host.
+    return replace(agent.tls, server_name=agent.address.http_host)
