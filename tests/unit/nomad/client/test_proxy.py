@@ -93,8 +93,8 @@ def test_proxy_that_does_not_speak_http_proves_nothing(response: bytes) -> None:
     assert_inconclusive(failure, "no valid response of the proxy")
 
 
+@pytest.mark.usefixtures("stopped_clock")
 def test_proxy_that_never_answers_connect_is_a_timeout(ca_file: Path) -> None:
-    # To load the CAs of the system would take a part of the time.
     with scripted(silent) as proxy:
         failure = poll(Address("https", "127.0.0.1", free_port()), Proxy(proxy), Tls(ca_file=ca_file), seconds=0.5)
 

@@ -6,18 +6,40 @@ import socket
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from nomad_exporter.nomad.agent import Address
+from nomad_exporter.nomad.client import sockets
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.sockets import ConnectTimeout, connect, connect_timeout
-from tests.support.agents import free_port, full_listen_queue
+from tests.support.agents import free_port, full_listen_queue, refusing
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
 LOOPBACK = "127.0.0.1"
+
+SILENT_PORT = 0
+"""The port that never answers in a test with the fixture ``clock``."""
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """Return a simulated clock that starts at 0, and advances only while a socket waits for ``SILENT_PORT``."""
+    clock = SimpleNamespace(now=0.0)
+
+    class Socket(socket.socket):
+        def connect(self, address):
+            if address == (LOOPBACK, SILENT_PORT):
+                clock.now += self.gettimeout()
+                raise TimeoutError
+            super().connect(address)
+
+    monkeypatch.setattr(socket, "socket", Socket)
+    monkeypatch.setattr(sockets, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    return clock
 
 
 @pytest.fixture
@@ -75,11 +97,11 @@ def test_connect_falls_back_to_next_address(monkeypatch: pytest.MonkeyPatch, lis
         assert sock.getpeername() == listener.getsockname()
 
 
-def test_connect_raises_error_of_last_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    with full_listen_queue() as port:
-        address = resolve_to(monkeypatch, port, free_port())
+def test_connect_raises_error_of_last_address(monkeypatch, clock):
+    with refusing() as closed:
+        address = resolve_to(monkeypatch, SILENT_PORT, closed.port)
         with pytest.raises(ConnectionRefusedError):
-            connect(address, Network(), deadline_in(0.2))
+            connect(address, Network(), clock.now + 0.2)
 
 
 def test_connect_to_host_without_address_raises_gaierror(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,14 +109,12 @@ def test_connect_to_host_without_address_raises_gaierror(monkeypatch: pytest.Mon
         connect(resolve_to(monkeypatch), Network(), deadline_in())
 
 
-def test_unresponsive_address_leaves_time_for_next_address(
-    monkeypatch: pytest.MonkeyPatch, listener: socket.socket
-) -> None:
-    with (
-        full_listen_queue() as port,
-        connect(resolve_to(monkeypatch, port, port_of(listener)), Network(), deadline_in(0.5)) as sock,
-    ):
+def test_unresponsive_address_leaves_time_for_next_address(monkeypatch, listener, clock):
+    address = resolve_to(monkeypatch, SILENT_PORT, port_of(listener))
+    with connect(address, Network(), clock.now + 0.5) as sock:
         assert sock.getpeername() == listener.getsockname()
+
+    assert clock.now == 0.25
 
 
 @pytest.mark.parametrize("seconds", [0.1, 0.0, -1.0], ids=["in the future", "now", "in the past"])

@@ -233,6 +233,7 @@ def test_invalid_response_is_a_failure(script: Script, failure: Failure) -> None
         pytest.param(OK + b"Transfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n", id="between two chunks"),
     ],
 )
+@pytest.mark.usefixtures("stopped_clock")
 def test_stalled_response_times_out(response: bytes) -> None:
     with scripted(stalling(response)) as address:
         failure = send_request(address, seconds=0.1)

@@ -227,6 +227,7 @@ def test_closed_connection_in_handshake_is_a_reset(ca_file: Path) -> None:
         assert send_request(https(address), tls=Tls(ca_file=ca_file)) == CLOSED
 
 
+@pytest.mark.usefixtures("stopped_clock")
 def test_stalled_handshake_times_out(ca_file: Path) -> None:
     with scripted(stalling(b"")) as address:
         failure = send_request(https(address), tls=Tls(ca_file=ca_file), seconds=0.1)

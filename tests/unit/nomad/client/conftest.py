@@ -1,0 +1,18 @@
+"""Fixtures for the tests of the HTTP client."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from nomad_exporter.nomad.client import sockets, transport
+from tests.support.waiting import PATIENCE
+
+
+@pytest.fixture
+def stopped_clock(monkeypatch):
+    """Stop the clock of requests, so that a request times out only where its socket waits for the other side."""
+    # The clock stops in the future, because the wait for credential files compares the deadline with the real clock.
+    now = time.monotonic() + PATIENCE
+    for module in (sockets, transport):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: now))
