@@ -18,6 +18,12 @@ from tests.support.waiting import PATIENCE
 MAX_CONNECTIONS = 30
 """The maximum number of connections of ``PROGRAM``."""
 
+SHORT_TIMEOUT = 0.2
+"""The seconds of a timeout that a test waits for."""
+
+LONG_TIMEOUT = 3 * PATIENCE
+"""The seconds of every other timeout. A test gives up earlier, so it cannot mistake this timeout for a refusal."""
+
 PROGRAM = """
 import asyncio, pathlib, sys
 from nomad_exporter.config.web_current import load_web_config
@@ -25,9 +31,9 @@ from nomad_exporter.server.listen import Listen, listen
 from nomad_exporter.server.protocol import Protocol
 from nomad_exporter.server.uvicorn import Listener, serve
 
-class QuickProtocol(Protocol):
-    header_seconds = 0.2
-    write_seconds = float(sys.argv[2])
+class ConfiguredProtocol(Protocol):
+    header_seconds = float(sys.argv[2])
+    write_seconds = float(sys.argv[3])
     max_connections = 30
 
 async def application(scope, receive, send):
@@ -52,8 +58,8 @@ print(sockets[0].getsockname()[1], flush=True)
 listener = Listener(
     sockets=sockets,
     application=application,
-    protocol=QuickProtocol,
-    get_context=lambda: load_web_config(pathlib.Path(sys.argv[3]) if sys.argv[3:] else None).context,
+    protocol=ConfiguredProtocol,
+    get_context=lambda: load_web_config(pathlib.Path(sys.argv[4]) if sys.argv[4:] else None).context,
 )
 serve(
     [listener],
@@ -93,12 +99,20 @@ class RunningServer:
 
 
 @contextlib.contextmanager
-def running_server(path: str, write_seconds: float = 0.2, web_file: Path | None = None) -> Iterator[RunningServer]:
+def running_server(
+    path: str,
+    *,
+    header_seconds: float = LONG_TIMEOUT,
+    write_seconds: float = LONG_TIMEOUT,
+    web_file: Path | None = None,
+) -> Iterator[RunningServer]:
     """Run a server that has responded once, so that its signal handlers are installed, within the block.
 
     It reads ``web_file`` for each connection; for the first one, the file must be missing or empty.
     """
-    arguments = [path, str(write_seconds), *([str(web_file)] if web_file else [])]
+    arguments = [path, str(header_seconds), str(write_seconds)]
+    if web_file:
+        arguments.append(str(web_file))
     process = subprocess.Popen([sys.executable, "-c", PROGRAM, *arguments], stdout=subprocess.PIPE, text=True)
     with process:
         try:

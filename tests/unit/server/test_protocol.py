@@ -12,7 +12,7 @@ import pytest
 
 from nomad_exporter.server.protocol import MAX_HEAD_BYTES, MAX_HEADERS, MAX_PIPELINED, MAX_UNREAD
 from tests.support.hostile_clients import CLOSED, read_status
-from tests.support.server import MAX_CONNECTIONS, RunningServer, running_server
+from tests.support.server import MAX_CONNECTIONS, SHORT_TIMEOUT, RunningServer, running_server
 from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
@@ -23,6 +23,14 @@ REQUEST = b"GET / HTTP/1.1\r\n\r\n"
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningServer]:
     with running_server(str(tmp_path_factory.mktemp("server") / "socket")) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def impatient_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningServer]:
+    """Yield a server for the tests of timeouts. On a busy machine, it also disconnects well-behaved clients."""
+    path = str(tmp_path_factory.mktemp("server") / "socket")
+    with running_server(path, header_seconds=SHORT_TIMEOUT, write_seconds=SHORT_TIMEOUT) as running:
         yield running
 
 
@@ -80,21 +88,21 @@ def test_refused_request_has_one_response_and_ends_the_connection(server: Runnin
 @pytest.mark.parametrize(
     "begun", [b"", b"GET / HTTP/1.1\r\nHost: x", b"\r\n"], ids=["no bytes", "half of the headers", "an empty line"]
 )
-def test_connection_with_incomplete_headers_is_closed(begun: bytes, server: RunningServer) -> None:
-    with connected(server, begun) as client:
+def test_connection_with_incomplete_headers_is_closed(begun: bytes, impatient_server: RunningServer) -> None:
+    with connected(impatient_server, begun) as client:
         assert read_to_the_end(client) == b""
 
 
-def test_connection_with_an_empty_line_after_a_response_is_closed(server: RunningServer) -> None:
-    with connected(server, REQUEST) as client:
+def test_connection_with_an_empty_line_after_a_response_is_closed(impatient_server: RunningServer) -> None:
+    with connected(impatient_server, REQUEST) as client:
         read_response(client)
         client.sendall(b"\r\n")
 
         assert read_to_the_end(client) == b""
 
 
-def test_header_timeout_does_not_limit_the_response(server: RunningServer) -> None:
-    with socket.create_connection(("127.0.0.1", server.port), timeout=0.5) as client:
+def test_header_timeout_does_not_limit_the_response(impatient_server: RunningServer) -> None:
+    with socket.create_connection(("127.0.0.1", impatient_server.port), timeout=0.5) as client:
         client.sendall(b"GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
         eventually(lambda: b"begun" in client.recv(65536, socket.MSG_PEEK))
         client.recv(65536)
@@ -110,17 +118,17 @@ def test_response_does_not_wait_for_an_endless_body(server: RunningServer) -> No
             send_chunks(client)
 
 
-def test_response_that_nobody_reads_ends(server: RunningServer) -> None:
-    before = server.open_files()
-    with connected(server, b"GET /large HTTP/1.1\r\n\r\n") as client:
+def test_response_that_nobody_reads_ends(impatient_server: RunningServer) -> None:
+    before = impatient_server.open_files()
+    with connected(impatient_server, b"GET /large HTTP/1.1\r\n\r\n") as client:
         assert client.recv(1, socket.MSG_PEEK)
-        eventually(lambda: server.open_files() <= before)
+        eventually(lambda: impatient_server.open_files() <= before)
 
         assert len(read_to_the_end(client)) < 5_000_000
 
 
 def test_unread_responses_are_limited(tmp_path: Path) -> None:
-    with running_server(str(tmp_path / "socket"), write_seconds=60) as server, contextlib.ExitStack() as stack:
+    with running_server(str(tmp_path / "socket")) as server, contextlib.ExitStack() as stack:
         before = server.open_files()
         for _ in range(MAX_UNREAD + 3):
             client = stack.enter_context(connected(server, b"GET /large HTTP/1.1\r\n\r\n"))

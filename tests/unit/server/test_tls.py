@@ -13,7 +13,7 @@ import pytest
 import trustme
 
 from tests.support.hostile_clients import read_status
-from tests.support.server import RunningServer, body, running_server
+from tests.support.server import SHORT_TIMEOUT, RunningServer, body, running_server
 from tests.support.waiting import PATIENCE
 from tests.support.web_files import SERVER, write_credentials
 
@@ -144,7 +144,11 @@ def test_plain_request_gets_an_explanation(folder: Path, server: RunningServer) 
         assert (response.status, response.read()) == (400, b"this port speaks HTTPS, not HTTP\n")
 
 
-def test_handshake_that_does_not_end_is_aborted(folder: Path, server: RunningServer) -> None:
-    configure(folder, "")
-    with socket.create_connection(("127.0.0.1", server.port), timeout=PATIENCE) as client:
-        assert read_status(client) == 0
+def test_handshake_that_does_not_end_is_aborted(tmp_path: Path) -> None:
+    write_credentials(tmp_path, CA)
+    web_file = tmp_path / "web.yml"
+    web_file.write_text("")
+    with running_server(str(tmp_path / "socket"), header_seconds=SHORT_TIMEOUT, web_file=web_file) as server:
+        configure(tmp_path, "")
+        with socket.create_connection(("127.0.0.1", server.port), timeout=PATIENCE) as client:
+            assert read_status(client) == 0
