@@ -86,7 +86,8 @@ def _start_exporter(
     if is_listed_in_file:
         for cluster in filter(_may_lack_token_file, clusters):
             token_file = _quote(_suggest_token_file(cluster))
-            yield f"# If the cluster {cluster.name} has ACLs, first set its token_file to {token_file}"
+            yield f"# If the cluster {cluster.name} has ACLs, first edit the configuration file."
+            yield f"# Set the token_file of {cluster.name} to {token_file}"
         yield shlex.join(words)
         return
 

@@ -363,7 +363,8 @@ def test_each_cluster_gets_another_token_file(init, nomad):
 
     written = [words[-1].removesuffix(")") for words in commands(output) if "create" in words]
     assert written == [str(Path.cwd() / name) for name in file_names.values()]
-    assert f"If the cluster west has ACLs, first set its token_file to {Path.cwd()}/nomad-token-west" in output.out
+    assert "If the cluster west has ACLs, first edit the configuration file." in output.out
+    assert f"Set the token_file of west to {Path.cwd()}/nomad-token-west" in output.out
 
 
 def test_cluster_with_acls_gets_a_token_of_its_own(init, nomad, monkeypatch):
