@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import socket
 import threading
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +13,8 @@ from nomad_exporter.nomad import naming
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.naming import node_name
 from tests.support.agents import RecordedAgent, Script, answer, free_port, scripted
+from tests.support.answers import START
+from tests.support.waiting import PATIENCE
 
 
 @pytest.mark.parametrize(
@@ -109,8 +112,15 @@ def test_node_without_name_leads_to_the_node_id(node: bytes) -> None:
 
 
 def test_unresponsive_node_leads_to_the_node_id(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(naming, "TIMEOUT_SECONDS", 0.2)
-    with scripted(respond(CLIENT, None, [])) as address:
+    paths: list[bytes] = []
+
+    def now():
+        """Return a simulated time, in which the first request leaves only 0.2 seconds for the second request."""
+        return START + (PATIENCE - 0.2) if paths else START
+
+    monkeypatch.setattr(naming, "TIMEOUT_SECONDS", PATIENCE)
+    monkeypatch.setattr(naming, "clock", SimpleNamespace(now=now))
+    with scripted(respond(CLIENT, None, paths)) as address:
         assert node_name(Agent("unknown", address)) == NODE_ID
 
 
