@@ -19,10 +19,10 @@ MAX_CONNECTIONS = 30
 """The maximum number of connections of ``PROGRAM``."""
 
 SHORT_TIMEOUT = 0.2
-"""The seconds of a timeout that a test waits for."""
+"""The server's timeout in seconds, for tests that wait until the timeout expires."""
 
 LONG_TIMEOUT = 3 * PATIENCE
-"""The seconds of every other timeout. A test gives up earlier, so it cannot mistake this timeout for a refusal."""
+"""The server's default timeout in seconds. No test waits that long, so none can mistake a timeout for a refusal."""
 
 PROGRAM = """
 import asyncio, pathlib, sys
