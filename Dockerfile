@@ -4,7 +4,11 @@ ARG BASE=python:3.14-slim
 # hadolint ignore=DL3006
 FROM ${BASE} AS build
 WORKDIR /source
-COPY pyproject.toml constraints.txt README.md LICENSE ./
+COPY pyproject.toml setup.py constraints.txt README.md LICENSE ./
+# The links in nomad_exporter/setup_files lead into these three folders.
+COPY deploy/nomad deploy/nomad
+COPY grafana grafana
+COPY prometheus prometheus
 COPY nomad_exporter nomad_exporter
 COPY nomad_sim nomad_sim
 RUN python3 -m venv /opt/nomad-exporter \

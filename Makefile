@@ -12,8 +12,8 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot chart helm
-.PHONY: setup-files actionlint dist fuzz soak simulate bench drill-systemd clean
+.PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
+.PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -95,38 +95,17 @@ public: $(INSTALLED)
 golden: $(INSTALLED)
 	$(BIN)/python -m tests.regenerate
 
-# Copy the rules for Prometheus to the package and the chart. To change the links of the alerts, set RUNBOOKS to the
-# address at which you serve docs/runbooks.md.
+# Change the links of the alerts. Set RUNBOOKS to the address at which you serve docs/runbooks.md.
 rules: $(INSTALLED)
 	$(BIN)/python -m tools.rules "$$RUNBOOKS"
-	@$(MAKE) --no-print-directory chart setup-files
 
 # Write the dashboards for Grafana from tools/dashboards.
 dashboards: $(INSTALLED)
 	$(BIN)/python -m tools.dashboards.generate
-	@$(MAKE) --no-print-directory chart setup-files
 
 # Take the README's picture of the status page; requires chromium.
 screenshot: $(INSTALLED)
 	$(BIN)/python -m tools.screenshot
-
-# Copy the rules and the dashboards into the Helm chart, which has no access to files outside its folder; the two targets
-# above do so, too.
-CHART_FILES := helm/nomad-exporter/files
-chart:
-	@rm -rf $(CHART_FILES)
-	@mkdir $(CHART_FILES)
-	cp prometheus/*.rules.yml $(wildcard grafana/*.json) $(CHART_FILES)
-
-# Copy into the package what `nomad-exporter init` writes unchanged. The demo reads its rules there, too.
-SETUP_FILES := nomad_exporter/setup_files
-setup-files:
-	@rm -rf $(SETUP_FILES)
-	@mkdir -p $(addprefix $(SETUP_FILES)/,nomad prometheus alertmanager grafana/dashboards)
-	cp deploy/nomad/*policy.hcl deploy/nomad/telemetry.hcl $(SETUP_FILES)/nomad
-	cp prometheus/*.rules.yml $(SETUP_FILES)/prometheus
-	cp prometheus/alertmanager.yml $(SETUP_FILES)/alertmanager
-	cp grafana/*.json $(SETUP_FILES)/grafana/dashboards
 
 # What the tests of the Helm chart need, which skip otherwise: Helm 3 and 4, and schemas of manifests.
 HELM := $(VENV)/helm

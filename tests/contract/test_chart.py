@@ -1,4 +1,4 @@
-"""The Helm chart agrees with the project: copied files, versions, the keys of its schema, and its README."""
+"""The Helm chart agrees with the project: linked files, versions, the keys of its schema, and its README."""
 
 from __future__ import annotations
 
@@ -22,13 +22,10 @@ FILE_ONLY = {"labels", "region", "role"}
 """The keys of an agent that are no settings."""
 
 
-def test_files_are_copies() -> None:
-    copies = {path.name: path.read_bytes() for path in (CHART / "files").iterdir()}
-    rules = DOCS.parent.glob("prometheus/*.rules.yml")
+def test_files_link_to_the_rules_and_the_dashboards() -> None:
+    targets = {path.name: str(path.readlink()) for path in (CHART / "files").iterdir()}
 
-    assert copies == {path.name: path.read_bytes() for path in (*rules, *DOCS.parent.glob("grafana/*.json"))}, (
-        "run make rules dashboards"
-    )
+    assert targets == {"grafana": "../../../grafana", "prometheus": "../../../prometheus"}
 
 
 def test_versions_are_those_of_the_exporter() -> None:

@@ -387,8 +387,8 @@ def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
     assert {name: size for name, size in sizes.items() if size > 20} == {}
 
 
-def test_demo_has_a_copy() -> None:
-    assert [*map(production_rules, RULE_FILES)] == [file.read_text() for file in FILES], "run make rules"
+def test_demo_reads_every_rule_file() -> None:
+    assert [*map(production_rules, RULE_FILES)] == [file.read_text() for file in FILES]
 
 
 @pytest.mark.parametrize("address", ["https://wiki.example.org/nomad?a=1&b=\\1", "docs/runbooks.md"])

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import subprocess
+import tarfile
 from pathlib import Path
 from typing import Any
 
@@ -406,6 +408,30 @@ def test_wrong_value_is_refused_by_name(program: str, values: dict[str, Any], me
 
     assert refused.returncode != 0
     assert re.search(message, refused.stderr.replace("/", "."))
+
+
+@each_helm
+def test_packaged_chart_has_only_the_rules_and_the_dashboards(program: str, tmp_path: Path) -> None:
+    helm(program, "package", CHART, "--destination", tmp_path).check_returncode()
+    [package] = tmp_path.iterdir()
+    with tarfile.open(package) as archive:
+        packed = {name.partition("/files/")[2] for name in archive.getnames() if "/files/" in name}
+    originals = [*ROOT.glob("prometheus/*.rules.yml"), *ROOT.glob("grafana/*.json")]
+
+    assert packed == {path.relative_to(ROOT).as_posix() for path in originals}, "add other files to .helmignore"
+
+
+@each_helm
+@pytest.mark.parametrize(("feature", "link"), [("prometheusRule", "files/prometheus"), ("dashboards", "files/grafana")])
+def test_lost_link_is_refused_only_if_a_feature_needs_it(program: str, feature: str, link: str, tmp_path: Path) -> None:
+    chart = tmp_path / CHART.name
+    shutil.copytree(CHART, chart, ignore=shutil.ignore_patterns(Path(link).name))
+    # Git writes this file if core.symlinks is false.
+    (chart / link).write_text(str((CHART / link).readlink()))
+    arguments = ("template", chart, "--set=configSecret=agents")
+
+    assert helm(program, *arguments).returncode == 0
+    assert f"symbolic link {link} was lost" in helm(program, *arguments, f"--set={feature}.enabled=true").stderr
 
 
 @each_helm

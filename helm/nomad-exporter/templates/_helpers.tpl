@@ -89,3 +89,19 @@ volumes:
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
+
+{{/*
+Refuse a feature whose files the chart lacks; call with a list of the root, the feature and the pattern of its files.
+The folders in files/ are symbolic links, which some tools drop or turn into text files.
+*/}}
+{{- define "nomad-exporter.requireFiles" -}}
+{{- $root := index . 0 }}
+{{- $feature := index . 1 }}
+{{- $pattern := index . 2 }}
+{{- if not ($root.Files.Glob $pattern) }}
+  {{- $problem := printf "%s.enabled needs %s in the chart (got no such file)." $feature $pattern }}
+  {{- $cause := printf "The symbolic link %s was lost, as happens with core.symlinks=false in git, or with a GitRepository of Flux." (dir $pattern) }}
+  {{- $remedy := "Install the packaged chart of a release, or clone with `git clone --config core.symlinks=true`." }}
+  {{- fail (printf "%s %s %s" $problem $cause $remedy) }}
+{{- end }}
+{{- end }}

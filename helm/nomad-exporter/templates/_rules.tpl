@@ -1,9 +1,10 @@
 {{/* The project's rules, with the changes of the values. They are never rendered: alerts have templates of their own. */}}
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
-{{- $rules := .Files.Get "files/nomad.rules.yml" | fromYaml -}}
-{{- $jobs := .Files.Get "files/nomad-jobs.rules.yml" | fromYaml -}}
-{{- $workloads := .Files.Get "files/nomad-workloads.rules.yml" | fromYaml -}}
+{{- include "nomad-exporter.requireFiles" (list . "prometheusRule" "files/prometheus/*.rules.yml") -}}
+{{- $rules := .Files.Get "files/prometheus/nomad.rules.yml" | fromYaml -}}
+{{- $jobs := .Files.Get "files/prometheus/nomad-jobs.rules.yml" | fromYaml -}}
+{{- $workloads := .Files.Get "files/prometheus/nomad-workloads.rules.yml" | fromYaml -}}
 {{- $_ := set $rules "groups" (concat $rules.groups $jobs.groups $workloads.groups) -}}
 {{- include "nomad-exporter.checkAlerts" (list $rules $values.alerts) -}}
 {{- range $group := $rules.groups }}

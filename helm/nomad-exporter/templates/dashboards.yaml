@@ -1,6 +1,7 @@
 {{- include "nomad-exporter.setDefaults" . -}}
 {{- if .Values.dashboards.enabled }}
-{{- with .Files.Glob "files/*.json" }}
+{{- include "nomad-exporter.requireFiles" (list . "dashboards" "files/grafana/*.json") }}
+{{- with .Files.Glob "files/grafana/*.json" }}
 apiVersion: v1
 kind: ConfigMapList
 items:
