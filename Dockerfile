@@ -17,7 +17,8 @@ RUN python3 -m venv /opt/nomad-exporter \
 
 # hadolint ignore=DL3006
 FROM ${BASE}
-ARG VERSION=0.1.0
+# A label cannot be read from a file, so the release workflow passes the version and the commit.
+ARG VERSION=""
 ARG REVISION=""
 LABEL org.opencontainers.image.title="nomad-exporter" \
       org.opencontainers.image.description="Prometheus exporter and health bridge for HashiCorp Nomad agents" \

@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint dist fuzz soak simulate bench drill-systemd clean
+.PHONY: actionlint version dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -114,6 +114,10 @@ $(HELM): $(INSTALLED) tools/install_helm.py
 	$(INSTALL) '.[helm]'
 	$(BIN)/python -m tools.install_helm
 	@touch $@
+
+# Write the version of nomad_exporter/__init__.py into the Helm chart.
+version:
+	$(PYTHON) -m tools.version
 
 # Build what is released into dist/: all of KIND="wheel sdist pyz deb rpm sbom", or some. For other architectures than
 # this machine's, ARCH="x86_64 aarch64".

@@ -3,7 +3,7 @@
 #   nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter policy.hcl
 
 variable "image" {
-  description = "Image of the exporter, for example registry.example.org/nomad-exporter:0.1.0"
+  description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
   type        = string
 }
 

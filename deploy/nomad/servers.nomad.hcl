@@ -4,7 +4,7 @@
 #   nomad var put nomad/jobs/nomad-exporter-servers token=SECRET_ID
 
 variable "image" {
-  description = "Image of the exporter, for example registry.example.org/nomad-exporter:0.1.0"
+  description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
   type        = string
 }
 

@@ -206,7 +206,7 @@ spec:
             - {name: server-tls, mountPath: /tls, readOnly: true} # TLS
         # After Nomad, and no native sidecar (an init container): an exporter that cannot start must not hold Nomad back.
         - name: nomad-exporter
-          image: registry.example.org/nomad-exporter:0.1.0 # EDIT
+          image: registry.example.org/nomad-exporter:VERSION # EDIT
           args:
             # Probes are about the agent beside it: what happens to another server changes no probe of this Pod.
             - --nomad.address=https://127.0.0.1:4646 # TLS

@@ -1,4 +1,4 @@
-"""The Helm chart agrees with the project: linked files, versions, the keys of its schema, and its README."""
+"""The Helm chart agrees with the project: linked files, the keys of its schema, and its README."""
 
 from __future__ import annotations
 
@@ -9,10 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from nomad_exporter import __version__
 from nomad_exporter.config.file import SEED_KEYS
 from nomad_exporter.config.settings import SETTINGS
-from tools.docs.generate import CHART, DOCS, chart_values
+from tools.docs.generate import CHART, chart_values
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 CONFIG = SCHEMA["properties"]["config"]["properties"]
@@ -26,13 +25,6 @@ def test_files_link_to_the_rules_and_the_dashboards() -> None:
     targets = {path.name: str(path.readlink()) for path in (CHART / "files").iterdir()}
 
     assert targets == {"grafana": "../../../grafana", "prometheus": "../../../prometheus"}
-
-
-def test_versions_are_those_of_the_exporter() -> None:
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-
-    assert chart["appVersion"] == __version__
-    assert f"ARG VERSION={__version__}\n" in (DOCS.parent / "Dockerfile").read_text()
 
 
 def keys(section: str) -> set[str]:

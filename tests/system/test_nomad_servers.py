@@ -15,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter import __version__
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.helm import ROOT, Manifest, budget, manifests, validate
@@ -82,7 +81,7 @@ def test_pod_monitor_of_the_documents_finds_the_exporters() -> None:
 
 
 def test_only_the_image_must_be_edited() -> None:
-    assert re.findall(r"(\S+) # EDIT\n", EXAMPLE) == [f"registry.example.org/nomad-exporter:{__version__}"]
+    assert re.findall(r"(\S+) # EDIT\n", EXAMPLE) == ["registry.example.org/nomad-exporter:VERSION"]
 
 
 def test_example_without_tls_names_no_certificate() -> None:

@@ -1,6 +1,7 @@
-# The chart's default values as released in commit ff8c8c3. Never change this file.
+# The chart's default values as released in 0.2.0. Never change this file.
 config:
   defaults: {}
+  discover: []
   agents: []
 secrets: []
 configSecret: ""
@@ -13,9 +14,17 @@ podMonitor:
   labels: {}
   endpoint: {}
 podAnnotations: {}
+scrapeConfig:
+  enabled: false
+  labels: {}
+  regions: [global]
+  tlsConfig: {}
+  spec: {}
 prometheusRule:
   enabled: false
   labels: {}
+  runbooks: ""
+  alerts: {}
 dashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}

@@ -1,7 +1,6 @@
-# The chart's default values as released in commit 90749c0. Never change this file.
+# The chart's default values as released in 0.1.0. Never change this file.
 config:
   defaults: {}
-  discover: []
   agents: []
 secrets: []
 configSecret: ""
@@ -14,17 +13,9 @@ podMonitor:
   labels: {}
   endpoint: {}
 podAnnotations: {}
-scrapeConfig:
-  enabled: false
-  labels: {}
-  regions: [global]
-  tlsConfig: {}
-  spec: {}
 prometheusRule:
   enabled: false
   labels: {}
-  runbooks: ""
-  alerts: {}
 dashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
