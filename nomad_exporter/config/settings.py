@@ -169,7 +169,7 @@ class Settings:
     token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, is_secret=True, nomad=("NOMAD_TOKEN",))
     jobs_token_file: Path | None = _optional(
         "nomad.jobs-token-file",
-        "File with a second ACL token, sent only to servers and only to read jobs.",
+        "File with the ACL token for jobs, which is sent only to servers.",
         parsers.path,
         metavar="FILE",
     )

@@ -209,8 +209,8 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "The agent rejected the token, or the token lacks a permission.",
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
-        "operator:read for /v1/operator/autopilot/health, list-jobs for /v1/jobs, and read-job-scaling for the counts "
-        "of a job. The token of --nomad.jobs-token-file needs list-jobs and read-job. "
+        "and operator:read for /v1/operator/autopilot/health. "
+        "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs and read-job. "
         "Extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: Remedy(

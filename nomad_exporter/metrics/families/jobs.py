@@ -54,7 +54,7 @@ _OF_THE_REGION = (
     _of_region("nomad_cluster_jobs", "Jobs that the exporter sees, by condition.", _count_jobs, ("condition",)),
     _of_region(
         "nomad_cluster_jobs_monitored",
-        "Whether jobs can be read; 0 if the token lacks list-jobs or Nomad is too old.",
+        "Whether jobs can be read; 0 if no token has list-jobs or Nomad is too old.",
         lambda judged: one(int(judged.jobs.obstacle is None)),
     ),
     _of_region(

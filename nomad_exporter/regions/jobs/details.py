@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.regions.jobs.access import Access, check_access
 from nomad_exporter.regions.jobs.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.regions.jobs.endpoints.evaluations import PLACEMENT_REASONS, PlacementReasons
-from nomad_exporter.regions.jobs.session import Session, is_denied
+from nomad_exporter.regions.jobs.session import Session, is_token_at_fault
 
 _DENIAL_REMEDY = (
     "Check that the file of --nomad.jobs-token-file has a token that exists, has not expired, and has the capability "
@@ -46,7 +46,7 @@ def read_details(
     """
     index = session.get(DEPLOYMENTS_INDEX)
     if isinstance(index, Failure):
-        if not is_denied(index) and index.reason is not FailureReason.CREDENTIALS:
+        if not is_token_at_fault(index):
             return index
         if session.has_jobs_token:
             session.report(replace(index, detail=f"jobs token: {index.detail}", remedy=_DENIAL_REMEDY))

@@ -187,7 +187,7 @@ class Obstacle(StrEnum):
     """Why no job of a region can be read, although nothing has failed."""
 
     PERMISSION = "permission"
-    """The token lacks ``list-jobs``."""
+    """No valid token has ``list-jobs``."""
     VERSION = "version"
     """Nomad is older than 1.4."""
 

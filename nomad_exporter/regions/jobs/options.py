@@ -24,7 +24,7 @@ class JobOptions:
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False
-    """Whether a second token may be sent to the server."""
+    """Whether the jobs token may be sent to the server."""
     version: str = ""
     """The server's version of Nomad. Empty if it is not known."""
 

@@ -54,8 +54,8 @@ class Request(Generic[T]):
 class Session:
     """The requests of one read, which may take ``seconds`` together.
 
-    With a jobs token, requests that need ``read-job`` have the jobs token. The other requests have the usual
-    token, and the jobs token only if the usual token is denied.
+    If there is a jobs token, every request has the jobs token. If that token fails, a request for the list or for
+    counts is repeated with the usual token, whose policy may still be that of an earlier release.
     """
 
     def __init__(self, send: Send, clock: Clock, seconds: float, options: JobOptions) -> None:
@@ -69,18 +69,21 @@ class Session:
         self.began = clock()
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""
-        self._needs_jobs_token = {Capability.READ_JOB} if options.has_jobs_token else set()
+        self._needs_usual_token: set[Capability] = set()
 
     def get(self, request: Request[T]) -> T | Failure:
         """Send a request, and return its decoded reply. The reply of a server without a leader is a failure."""
-        with_jobs_token = request.capability in self._needs_jobs_token
-        outcome = self._get(request, with_jobs_token=with_jobs_token)
-        if with_jobs_token or not self.has_jobs_token or not is_denied(outcome):
-            return outcome
+        if not self.has_jobs_token or request.capability in self._needs_usual_token:
+            return self._get(request, with_jobs_token=False)
         outcome = self._get(request, with_jobs_token=True)
-        if not isinstance(outcome, Failure):
-            self._needs_jobs_token.add(request.capability)
-        return outcome
+        if request.capability is Capability.READ_JOB or not is_token_at_fault(outcome):
+            return outcome
+        fallback = self._get(request, with_jobs_token=False)
+        if is_token_at_fault(fallback):
+            return outcome  # The usual token is meant to be denied, so the jobs token is the one to repair.
+        if not isinstance(fallback, Failure):
+            self._needs_usual_token.add(request.capability)
+        return fallback
 
     @property
     def can_get_single(self) -> bool:
@@ -126,6 +129,11 @@ class Session:
 def is_denied(outcome: object) -> bool:
     """Return whether a request has failed because the token is rejected or lacks a capability."""
     return isinstance(outcome, Failure) and outcome.reason is FailureReason.UNAUTHORIZED
+
+
+def is_token_at_fault(outcome: object) -> bool:
+    """Return whether a request was denied, or was not sent because a file with a credential cannot be used."""
+    return is_denied(outcome) or (isinstance(outcome, Failure) and outcome.reason is FailureReason.CREDENTIALS)
 
 
 def _decode_current(decode: Callable[[Reply], T], reply: Reply) -> T:

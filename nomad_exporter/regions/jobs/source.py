@@ -29,13 +29,14 @@ OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
 
 _POLICY_REMEDY = (
-    'Add namespace "*" { capabilities = ["list-jobs", "read-job-scaling"] } to the policy of the exporter\'s token; '
-    "see docs/jobs.md. To monitor no jobs, set --no-poll.jobs."
+    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; see "
+    "docs/security.md. Do not give these capabilities to the token that clients receive. "
+    "To monitor no jobs, set --no-poll.jobs."
 )
 
 OBSTACLES: Mapping[Obstacle, Failure] = {
     Obstacle.PERMISSION: Failure(
-        FailureReason.UNAUTHORIZED, "the token lacks the capability list-jobs", remedy=_POLICY_REMEDY
+        FailureReason.UNAUTHORIZED, "no valid token has the capability list-jobs", remedy=_POLICY_REMEDY
     ),
     Obstacle.VERSION: Failure(
         FailureReason.STATUS,
@@ -46,7 +47,7 @@ OBSTACLES: Mapping[Obstacle, Failure] = {
 """The cause and the remedy of each obstacle. If the user has asked for jobs, a read fails with this failure."""
 
 _SCALING_DENIED = Failure(
-    FailureReason.UNAUTHORIZED, "the token lacks the capability read-job-scaling", remedy=_POLICY_REMEDY
+    FailureReason.UNAUTHORIZED, "no token has the capability read-job or read-job-scaling", remedy=_POLICY_REMEDY
 )
 
 

@@ -17,7 +17,7 @@ class GapReason(StrEnum):
     """Why the jobs of a region have no verdicts. The value is the ``reason`` of a report."""
 
     NOT_MONITORED = "not_monitored"
-    """Jobs are switched off, the token lacks ``list-jobs``, or Nomad is too old."""
+    """Jobs are switched off, no token has ``list-jobs``, or Nomad is too old."""
     UNREAD = "unread"
     """No read has succeeded yet."""
     OUTDATED = "outdated"
@@ -30,7 +30,7 @@ class JobsGap:
 
     reason: GapReason
     cause: str
-    """A fragment, such as ``the token lacks the capability list-jobs``."""
+    """A fragment, such as ``no valid token has the capability list-jobs``."""
     remedy: str
 
 

@@ -197,7 +197,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.UNREAD: StateRow(
         (Condition.UNKNOWN,),
         "The exporter has read only a part of the job's data, and that part shows no fault.",
-        "If this lasts, check that the exporter's token has the capability read-job-scaling in the job's namespace, "
+        "If this lasts, check that the jobs token has the capability read-job in the job's namespace, "
         "and read the exporter's log.",
     ),
 }

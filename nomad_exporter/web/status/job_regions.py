@@ -69,13 +69,13 @@ _LOSSES: Mapping[Capability, _Loss] = {
     Capability.READ_JOB_SCALING: _Loss(
         Tone.UNKNOWN,
         "whether services and system jobs run",
-        "Add read-job-scaling to the policy of the exporter's token.",
+        "To detect that, the token in --nomad.jobs-token-file must have read-job, which includes this capability.",
     ),
     Capability.READ_JOB: _Loss(
         None,
         "deployments, reasons for failed placements, overdue and disabled periodic jobs, "
         "and system jobs that are missing on a node",
-        "To detect them, the second token in --nomad.jobs-token-file must have read-job.",
+        "To detect them, the token in --nomad.jobs-token-file must have read-job.",
     ),
 }
 

@@ -59,7 +59,7 @@ def test_gap_says_if_no_server_can_be_asked(site):
 
 
 def test_missing_capability_is_named_whether_or_not_it_is_a_failure(site):
-    expected = ("not_monitored", "the token lacks the capability list-jobs")
+    expected = ("not_monitored", OBSTACLES[Obstacle.PERMISSION].detail)
     site.store.record(SERVER, Reading(JOBS, OBSTACLES[Obstacle.PERMISSION], NOW, 0.0))
     assert gap(site) == expected
     read(site, Jobs(obstacle=Obstacle.PERMISSION))

@@ -48,8 +48,9 @@ JUDGING_SHARE = 0.05
 """The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""
 
 _OBSTACLE_REMEDIES: Mapping[Obstacle, str] = {
-    Obstacle.PERMISSION: "Set --nomad.token-file or NOMAD_TOKEN to a valid token that has the capabilities list-jobs "
-    "and read-job-scaling; see docs/jobs.md.",
+    Obstacle.PERMISSION: "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs "
+    "and read-job; see docs/security.md. Only servers receive that token, so give the address of a server, or add "
+    "--nomad.discover.",
     Obstacle.VERSION: "Upgrade the servers to Nomad 1.4 or later.",
 }
 """The remedies for a check. Those of the exporter name settings that a check does not have."""

@@ -148,7 +148,8 @@ def test_token_without_list_jobs_gets_a_remedy_for_the_command(nomad: Nomad) -> 
     answer = nomad.ask(S1).answer
 
     assert (answer.state.name, answer.reason) == ("UNKNOWN", "not_monitored")
-    assert "--nomad.token-file" in answer.remedy
+    assert "--nomad.jobs-token-file" in answer.remedy
+    assert "give the address of a server, or add --nomad.discover" in answer.remedy
 
 
 @pytest.mark.parametrize("name", [S1, C1])

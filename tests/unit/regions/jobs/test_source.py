@@ -217,8 +217,8 @@ def test_token_without_permission_is_a_failure_only_if_jobs_are_required(server)
     server.token = {}
     assert server.read().obstacle is Obstacle.PERMISSION
     failure = server.read(is_required=True)
-    assert failure.detail == "the token lacks the capability list-jobs"
-    assert "read-job-scaling" in failure.remedy
+    assert failure.detail == "no valid token has the capability list-jobs"
+    assert "--nomad.jobs-token-file" in failure.remedy
 
 
 def test_denial_by_a_proxy_is_not_blamed_on_the_policy(server):
@@ -281,20 +281,54 @@ def test_namespace_that_a_new_policy_opens_appears_although_no_index_moves(serve
     assert server.read(after=job_list.MAX_LIST_AGE).namespaces == {"shop": frozenset()}
 
 
-def test_jobs_token_is_sent_only_with_the_requests_that_need_it(server):
+@pytest.mark.parametrize("usual_token", [{}, {"default": EVERYTHING}, {"*": CORE}], ids=["none", "narrow", "counts"])
+def test_every_request_has_the_jobs_token_whatever_the_usual_token_may_read(server, usual_token):
+    server.put("web")
+    server.put("cart", namespace="shop")
+    server.token = usual_token
+    server.jobs_token = {"*": {"list-jobs", "read-job"}}
+    jobs = server.read(has_jobs_token=True)
+    assert jobs.namespaces == {"default": frozenset(), "shop": frozenset()}
+    assert unread(jobs) == []
+    assert all(with_jobs_token for _, with_jobs_token in server.requests)
+
+
+def test_usual_token_lists_the_jobs_if_the_jobs_token_may_not(server):
     server.put("web")
     server.token = {"*": CORE}
     server.jobs_token = {"*": {"read-job"}}
     assert server.read_job("web", has_jobs_token=True).has_details
-    assert [path for path, with_jobs_token in server.requests if with_jobs_token] == server.paths_with("deployments")
+    assert [path for path, with_jobs_token in server.requests if not with_jobs_token] == server.paths_with("/jobs")[1:]
 
 
-def test_jobs_token_stands_in_for_an_old_token(server):
+def test_rejected_jobs_token_is_not_tried_for_each_job(server):
     put_many(server, 10)
-    server.token = {}
-    server.jobs_token = {"*": EVERYTHING}
+    server.token = {"*": CORE}
     assert unread(server.read(has_jobs_token=True)) == []
-    assert sum(not with_jobs_token for _, with_jobs_token in server.requests) == 2
+    assert len(server.paths_with("/scale")) == 11
+
+
+def test_usual_token_never_stands_in_for_read_job(server):
+    server.put("web")
+    server.token = {"*": EVERYTHING}
+    assert not server.read_job("web", has_jobs_token=True).has_details
+
+
+def test_unusable_file_of_the_jobs_token_is_the_failure_unless_the_usual_token_may_list(server, monkeypatch):
+    missing = Failure(FailureReason.CREDENTIALS, "file is missing")
+    send = server.send
+
+    def send_without_file(*arguments, with_jobs_token, **options):
+        return missing if with_jobs_token else send(*arguments, **options)
+
+    monkeypatch.setattr(server, "send", send_without_file)
+    server.put("web")
+    server.token = {}
+    assert server.read(has_jobs_token=True) == missing
+    server.token = {"*": CORE}
+    jobs = server.read(has_jobs_token=True)
+    assert unread(jobs) == []
+    assert jobs.failure.reason is FailureReason.CREDENTIALS
 
 
 @pytest.mark.parametrize("faults", [{}, {"deployments": Failure(FailureReason.CREDENTIALS, "file is missing")}])
