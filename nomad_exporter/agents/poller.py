@@ -149,7 +149,7 @@ class Poller:
     find_wire: Callable[[Agent], Wire | None]
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     tokens: Tokens
-    """Knows how long the exporter's tokens are valid."""
+    """Knows how long the exporter's tokens are valid, and whether they may do too much."""
     clock: Clock
     seconds: float
     """The timeout of one poll."""
@@ -207,13 +207,22 @@ class Poller:
             self.on_membership_change(agent)
 
     def _with_token(self, agent: Agent, wire: Wire, reading: Reading[Any]) -> Reading[Any]:
-        """Return ``reading`` with the validity of the token, if the agent has accepted a token."""
+        """Return ``reading`` with what is known about the token, if the agent has accepted a token."""
         answer = reading.outcome
         token = wire.token
         if not isinstance(answer, AgentSelf) or token is None or answer.acl_enabled is False:
             return reading
-        remaining = max(0.0, self.seconds - self.clock().since(reading.began))
-        return structs.replace(reading, token=self.tokens.find(agent.cluster, token, wire.get, remaining))
+        validity = self.tokens.find(agent.cluster, token, wire.get, self._seconds_left(reading))
+        excess = None
+        if answer.acl_enabled and (agent.is_client or Role.CLIENT in answer.roles):
+            excess = self.tokens.find_excess(
+                agent.cluster, token, answer.version, wire.get, self._seconds_left(reading)
+            )
+        return structs.replace(reading, token=validity, token_excess=excess)
+
+    def _seconds_left(self, reading: Reading[Any]) -> float:
+        """Return what is left of the timeout of the poll that has made ``reading``."""
+        return max(0.0, self.seconds - self.clock().since(reading.began))
 
     def _snapshot(self, agent: Agent) -> Snapshot:
         entry = self.store.get(agent.name, agent.cluster)

@@ -27,6 +27,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, A, Source
 from nomad_exporter.nomad.stats import Kind, Number
+from nomad_exporter.nomad.token_excess import Excess
 from nomad_exporter.nomad.token_validity import Validity
 
 REGIONS_PER_HOUR = 16
@@ -68,6 +69,8 @@ class Reading(Struct, Generic[A], frozen=True):
     """The newest result of a request for the node name, if the agent does not report its name."""
     token: Validity | None = None
     """The validity of the exporter's token, if the token expires."""
+    token_excess: Excess | None = None
+    """What the exporter's token may do beyond reading agents and nodes, if the agent is a client."""
     size: int = 0
     """How many bytes the agent sent for the response bodies, before any decompression."""
     was_closed: bool = False
@@ -366,6 +369,12 @@ class Snapshot(Struct, frozen=True):
             if answered is None or state.last.ended.since(answered) >= 0:
                 return True
         return False
+
+    @property
+    def token_excess(self) -> Excess | None:
+        """The excess of the token that this client accepted in the newest poll of ``self``. None after a failure."""
+        reading = self[SELF].last
+        return reading.token_excess if reading else None
 
     @property
     def is_polled(self) -> bool:

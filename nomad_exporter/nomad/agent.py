@@ -169,7 +169,7 @@ class Credentials:
     basic_auth: Secret | None = None
     """``user:password``, for a proxy in front of the agent."""
     jobs_token_file: Path | None = None
-    """The file of a second token, which is sent only to servers and only to read jobs."""
+    """The file of the jobs token, which is sent only to servers and only to read jobs."""
 
 
 @dataclass(frozen=True, slots=True)

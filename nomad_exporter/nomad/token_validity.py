@@ -1,4 +1,7 @@
-"""When an ACL token expires. A workload identity contains that time. For other tokens, the servers are asked."""
+"""When an ACL token expires, and whether it is a management token.
+
+A workload identity contains the time of its expiry. For other tokens, the servers are asked.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from msgspec.json import Decoder
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.sizes import KIB
 
 # With ?stale, the server that responds needs no leader.
@@ -43,6 +46,7 @@ _Time = Annotated[datetime, msgspec.Meta(tz=True)]
 class _Token(msgspec.Struct, rename="pascal"):
     create_time: _Time
     expiration_time: _Time | None = None
+    type: str = ""
 
 
 _CLAIMS = Decoder(_Claims)
@@ -66,10 +70,28 @@ def read_identity(token: Secret) -> Validity | None:
 
 
 def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
-    """Request the validity of the token that ``send`` sends.
+    """Request the validity of the token that ``send`` sends. Return None if it does not expire, or is not known."""
+    token = _request_token(send, seconds)
+    if isinstance(token, Failure):
+        return token
+    if token is None or token.expiration_time is None:
+        return None
+    return Validity(token.create_time.timestamp(), token.expiration_time.timestamp())
 
-    Return None if the token does not expire, or if the agent does not know the token. Any status other than 200 and 404
-    is a failure, because a retry may succeed after an election or a rate limit.
+
+def request_is_management(send: Send, seconds: float) -> bool | Failure:
+    """Request whether the token that ``send`` sends is known to be a management token."""
+    token = _request_token(send, seconds)
+    if isinstance(token, Failure):
+        return token
+    return token is not None and token.type == "management"
+
+
+def _request_token(send: Send, seconds: float) -> _Token | Failure | None:
+    """Request the description of the token. The body also contains the token itself, which is not decoded.
+
+    Return None if the agent does not know the token, or if the body is no description. Any status other than 200 and
+    404 is a failure, because a retry may succeed after an election or a rate limit.
     """
     reply = send(PATH, seconds, 64 * KIB)
     if isinstance(reply, Failure):
@@ -78,15 +100,7 @@ def request_validity(send: Send, seconds: float) -> Validity | Failure | None:
         return None
     if reply.status != 200:
         return Failure(FailureReason.STATUS, f"HTTP {reply.status}")
-    return _decode(reply)
-
-
-def _decode(reply: Reply) -> Validity | None:
-    """Return the validity in a reply. The body also contains the token itself, so no other field is decoded."""
     try:
-        token = _TOKEN.decode(reply.body)
+        return _TOKEN.decode(reply.body)
     except ERRORS:
         return None
-    if token.expiration_time is None:
-        return None
-    return Validity(token.create_time.timestamp(), token.expiration_time.timestamp())

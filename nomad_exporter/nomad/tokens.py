@@ -1,45 +1,53 @@
-"""Caches when each ACL token expires, so that each token of a cluster is looked up only once."""
+"""Caches what is known about each ACL token, so that not every poll of every agent asks about the token again."""
 
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from math import inf
+from typing import Generic, TypeVar
 
+from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Send
+from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess, request_excess
 from nomad_exporter.nomad.token_validity import Validity, is_identity, read_identity, request_validity
+
+T = TypeVar("T")
 
 MAX_SECONDS = 1.0
 """The maximum timeout of a request. A client that reaches no server would respond only after five seconds."""
 
 RETRY_SECONDS = 600.0
-"""The time until a failed request is repeated."""
+"""The time until a failed request for the validity is repeated."""
+
+EXCESS_SECONDS = 60.0
+"""The time until a token with an excess is checked again, so that the warning ends soon after the policy is fixed."""
+
+NO_EXCESS_SECONDS = 24 * 3600.0
+"""The time until a token without an excess is checked again. It is long, as a client logs a denial as an error."""
 
 MAX_TOKENS = 10_000
 """The maximum number of cached tokens. Beyond that number, the oldest token is dropped."""
 
+_Key = tuple[str, Secret]
+"""The name of a cluster, and a token."""
 
-@dataclass(frozen=True, slots=True)
-class _Entry:
-    """The cached validity of a token, and the monotonic time from which it may be requested again."""
-
-    validity: Validity | None
-    retry_at: float
-
-
-_NEVER_REQUESTED = _Entry(None, retry_at=-inf)
+_log = logs.get_logger(__name__)
 
 
 class Tokens:
-    """The validity of each token in each cluster. Safe for threads."""
+    """The validity and the excess of each token in each cluster. Safe for threads."""
 
     def __init__(self, clock: Clock) -> None:
-        self._clock = clock
+        self._validities = _Cache[Validity](clock, keep_seconds=lambda _: inf, retry_seconds=RETRY_SECONDS)
+        self._excesses = _Cache[Excess](clock, keep_seconds=_seconds_to_keep, retry_seconds=EXCESS_SECONDS)
         self._lock = threading.Lock()
-        self._entries: dict[tuple[str, Secret], _Entry] = {}
+        self._logged: set[tuple[str, Excess]] = set()
 
     def find(self, cluster: str, token: Secret, send: Send, seconds: float) -> Validity | None:
         """Return the validity of a token, or None if the token does not expire or its validity is not known.
@@ -49,22 +57,71 @@ class Tokens:
         """
         if is_identity(token):
             return read_identity(token)
-        key = (cluster, token)
+        return self._validities.get((cluster, token), partial(request_validity, send, min(seconds, MAX_SECONDS)))
+
+    def find_excess(self, cluster: str, token: Secret, version: str, send: Send, seconds: float) -> Excess | None:
+        """Return the excess of a token that ``send`` sends to a client of this ``version``, or None if none is known.
+
+        If the cached answer has expired, ask the client, which takes at most ``seconds``. Log each kind of excess once
+        for each cluster, even if the token is renewed.
+        """
+        request = partial(request_excess, token, version, send, min(seconds / 2, MAX_SECONDS))
+        excess = self._excesses.get((cluster, token), request)
+        if excess:
+            self._log_once(cluster, excess)
+        return excess
+
+    def _log_once(self, cluster: str, excess: Excess) -> None:
+        with self._lock:
+            if (cluster, excess) in self._logged:
+                return
+            self._logged.add((cluster, excess))
+        text = EXCESS_TEXTS[excess]
+        _log.warning(text.finding, nomad_cluster=cluster, risk=text.risk, remedy=text.remedy)
+
+
+def _seconds_to_keep(excess: Excess | None) -> float:
+    return EXCESS_SECONDS if excess else NO_EXCESS_SECONDS
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry(Generic[T]):
+    """A cached answer, and the monotonic time from which it may be requested again."""
+
+    answer: T | None
+    expires: float
+
+
+class _Cache(Generic[T]):
+    """The answers to one question about tokens. Safe for threads.
+
+    ``keep_seconds`` returns how long an answer is kept. ``retry_seconds`` is the time until a failure is retried.
+    """
+
+    def __init__(self, clock: Clock, *, keep_seconds: Callable[[T | None], float], retry_seconds: float) -> None:
+        self._clock = clock
+        self._keep_seconds = keep_seconds
+        self._retry_seconds = retry_seconds
+        self._lock = threading.Lock()
+        self._entries: dict[_Key, _Entry[T]] = {}
+
+    def get(self, key: _Key, request: Callable[[], T | Failure | None]) -> T | None:
+        """Return the cached answer, or else that of ``request``. After a failure, keep the old answer until a retry."""
         now = self._clock().monotonic
         with self._lock:
-            entry = self._entries.get(key, _NEVER_REQUESTED)
-            if now < entry.retry_at:
-                return entry.validity
+            entry = self._entries.get(key) or _Entry(None, expires=-inf)
+            if now < entry.expires:
+                return entry.answer
             # Set the time of the retry first, so that no other thread sends the same request meanwhile.
-            self._put(key, _Entry(entry.validity, retry_at=now + RETRY_SECONDS))
-        answer = request_validity(send, min(seconds, MAX_SECONDS))
+            self._put(key, _Entry(entry.answer, expires=now + self._retry_seconds))
+        answer = request()
         if isinstance(answer, Failure):
-            return entry.validity
+            return entry.answer
         with self._lock:
-            self._put(key, _Entry(answer, retry_at=inf))
+            self._put(key, _Entry(answer, expires=now + self._keep_seconds(answer)))
         return answer
 
-    def _put(self, key: tuple[str, Secret], entry: _Entry) -> None:
+    def _put(self, key: _Key, entry: _Entry[T]) -> None:
         self._entries[key] = entry
         if len(self._entries) > MAX_TOKENS:
             oldest = next(iter(self._entries))

@@ -25,6 +25,7 @@ from nomad_exporter.web.status.nodes import NO_NODES, NodesOverview
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, cluster_row, find_problems
 from nomad_exporter.web.status.silent_clients import RETIRED, Silence, Silences, is_silent
 from nomad_exporter.web.status.strips import cluster_strip
+from nomad_exporter.web.status.token_warnings import TokenWarning, find_token_warnings
 
 MAX_ROWS = 25
 """How many agents of a group get a row. The rest are only counted."""
@@ -72,6 +73,8 @@ class Overview:
     nodes: NodesOverview = NO_NODES
     silences: Counter[tuple[AgentState, Silence]] = field(default_factory=Counter)
     """How many of the agents in ``counts`` are clients that do not respond for a reason that their nodes show."""
+    token_warnings: tuple[TokenWarning, ...] = ()
+    """These change neither the tone nor the headline, which say whether the clusters work."""
 
     @property
     def total(self) -> int:
@@ -256,6 +259,8 @@ def build_overview(
     groups = build_groups(selected, leaders, fleet_state, now, max_rows=None if has_all_rows else MAX_ROWS)
 
     shown_clusters = [cluster for cluster in clusters if has_cluster_rows and selection.has_cluster(cluster.name)]
+    snapshots = (evaluation.snapshot for evaluation in evaluations)
+    in_selected_clusters = (snapshot for snapshot in snapshots if selection.has_cluster(snapshot.agent.cluster))
     return Overview(
         counts=counts,
         clusters=_cluster_rows(shown_clusters, evaluations, nodes, fleet_state, now),
@@ -265,6 +270,7 @@ def build_overview(
         jobs=jobs,
         nodes=nodes,
         silences=silence_counts,
+        token_warnings=find_token_warnings(in_selected_clusters),
     )
 
 

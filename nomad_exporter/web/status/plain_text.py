@@ -48,6 +48,9 @@ def render_text(
     if overview.gap:
         state_lines.append(to_plain_text(overview.gap))
     state_lines.extend(to_plain_text(note) for note in overview.notes)
+    for warning in overview.token_warnings:
+        state_lines.append(to_plain_text(f"Warning: {warning.text}"))
+        state_lines.append(f"  Remedy: {warning.remedy}")
     # A vertical bar in an ID must stay, or a command would be about another node or job.
     state_lines.extend(printable(line) for line in _nodes_lines(overview.nodes))
     jobs_lines = [printable(line) for line in _jobs_lines(overview.jobs)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Sequence
 from dataclasses import replace
@@ -14,11 +15,13 @@ from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.sources.health import STALE_PATH
+from nomad_exporter.nomad.token_excess import JOBS_PATH, Excess
+from nomad_exporter.nomad.token_validity import PATH as TOKEN_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 from tests.support.answers import AGENT, HEALTHY, REFUSED, START, FakeClock, FakeWire, health, recorded, self_answer
@@ -367,3 +370,41 @@ def test_other_voters_or_other_gossip_start_discovery(path: str) -> None:
     changed = {path: recorded("2.0.5/one-left/s2-follower", path)}
 
     assert follow_ups_after(SERVER, changed, changed) == ["membership"]
+
+
+def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harness, Replies]:
+    """Return a harness whose agent accepts a token that may list jobs, and the replies of that agent."""
+    agent_self = json.loads(agent[SELF.path].body)
+    agent_self["config"]["ACL"]["Enabled"] = has_acls
+    replies = agent | {
+        SELF.path: Reply(200, json.dumps(agent_self).encode()),
+        JOBS_PATH: Reply(200, b"[]"),
+        TOKEN_PATH: Reply(404, b""),
+    }
+    harness = Harness(replies)
+    harness.wire.token = Secret("usual")
+    return harness, replies
+
+
+@pytest.mark.parametrize(
+    ("agent", "has_acls", "excess"),
+    [(CLIENT, True, Excess.LIST_JOBS), (CLIENT, False, None), (SERVER, True, None)],
+    ids=["client", "client without ACLs", "server"],
+)
+def test_only_a_client_with_acls_is_asked_for_the_excess(agent: Replies, has_acls: bool, excess: Excess | None) -> None:
+    harness, _ = harness_with_token(agent, has_acls=has_acls)
+
+    harness.poller.poll(AGENT, SELF)
+
+    assert harness.snapshot.token_excess is excess
+    assert (JOBS_PATH in harness.wire.paths) == (excess is not None)
+
+
+def test_client_that_is_down_does_not_keep_an_excess() -> None:
+    harness, replies = harness_with_token(CLIENT)
+    harness.poller.poll(AGENT, SELF)
+
+    replies[SELF.path] = REFUSED
+    harness.poller.poll(AGENT, SELF)
+
+    assert harness.snapshot.token_excess is None

@@ -1,6 +1,8 @@
-"""The validity of the exporter's tokens: one request for each token and cluster."""
+"""What is known about the exporter's tokens is cached for each token and cluster."""
 
 from __future__ import annotations
+
+from functools import partial
 
 import pytest
 
@@ -8,12 +10,15 @@ from nomad_exporter.nomad import tokens as tokens_module
 from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import Reply
+from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, JOBS_PATH, Excess
 from nomad_exporter.nomad.token_validity import PATH
-from nomad_exporter.nomad.tokens import RETRY_SECONDS, Tokens
+from nomad_exporter.nomad.tokens import EXCESS_SECONDS, NO_EXCESS_SECONDS, RETRY_SECONDS, Tokens
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 
 ONE, OTHER = Secret("one"), Secret("other")
 EXPIRING = Reply(200, b'{"CreateTime": "2026-12-21T00:00:00Z", "ExpirationTime": "2026-12-21T01:00:00Z"}')
+LISTED = Reply(200, b"[]")
+DENIED = Reply(403, b"Permission denied")
 
 
 @pytest.mark.parametrize("reply", [EXPIRING, Reply(404, b"")], ids=["expiring", "not known"])
@@ -62,3 +67,51 @@ def test_oldest_tokens_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
         tokens.find("east", Secret(name), wire.get, 4.0)
 
     assert wire.paths == [PATH] * 4
+
+
+@pytest.mark.parametrize(
+    ("first", "seconds", "second", "excesses"),
+    [
+        pytest.param(LISTED, EXCESS_SECONDS, DENIED, [Excess.LIST_JOBS, None], id="policy is fixed"),
+        pytest.param(DENIED, NO_EXCESS_SECONDS, LISTED, [None, Excess.LIST_JOBS], id="policy is widened"),
+        pytest.param(LISTED, EXCESS_SECONDS, REFUSED, [Excess.LIST_JOBS] * 2, id="failure keeps the finding"),
+        pytest.param(REFUSED, EXCESS_SECONDS, LISTED, [None, Excess.LIST_JOBS], id="failure is no finding"),
+    ],
+)
+def test_excess_is_checked_again(
+    first: Reply | Failure, seconds: float, second: Reply | Failure, excesses: list[Excess | None]
+) -> None:
+    replies = {JOBS_PATH: first, PATH: EXPIRING}
+    clock = FakeClock()
+    wire = FakeWire(replies)
+    find = partial(Tokens(clock).find_excess, "east", ONE, "2.0.5", wire.get, 4.0)
+    assert find() is excesses[0]
+
+    replies[JOBS_PATH] = second
+    clock.advance(seconds - 1)
+    assert find() is excesses[0]
+    clock.advance(1)
+    assert find() is excesses[1]
+    assert wire.paths.count(JOBS_PATH) == 2
+
+
+def test_new_token_is_checked_at_once_within_the_time_that_is_left() -> None:
+    replies = {JOBS_PATH: LISTED, PATH: EXPIRING}
+    wire = FakeWire(replies)
+    tokens = Tokens(FakeClock())
+    assert tokens.find_excess("east", ONE, "2.0.5", wire.get, 0.5)
+    assert sum(seconds for _, seconds in wire.requests) == 0.5
+
+    replies[JOBS_PATH] = DENIED
+    assert tokens.find_excess("east", OTHER, "2.0.5", wire.get, 0.5) is None
+
+
+def test_excess_is_logged_once_for_each_cluster(caplog: pytest.LogCaptureFixture) -> None:
+    clock = FakeClock()
+    wire = FakeWire({JOBS_PATH: LISTED, PATH: EXPIRING})
+    tokens = Tokens(clock)
+    for cluster, token in [("east", ONE), ("east", ONE), ("east", OTHER), ("west", ONE)]:
+        tokens.find_excess(cluster, token, "2.0.5", wire.get, 4.0)
+        clock.advance(EXCESS_SECONDS)
+
+    assert caplog.messages == [EXCESS_TEXTS[Excess.LIST_JOBS].finding] * 2
