@@ -6,8 +6,8 @@ discover:
     cluster: production
     # File with the ACL token; it needs deploy/nomad/policy.hcl, and should have nothing else.
     token_file: secrets/nomad-token
-    # A second token with deploy/nomad/jobs-policy.hcl, for deployments and schedules. Only servers receive it.
-    #jobs_token_file: secrets/nomad-jobs-token
+    # File with the token for jobs; it needs deploy/nomad/jobs-policy.hcl. Only servers receive it.
+    jobs_token_file: secrets/nomad-jobs-token
     ca_file: tls/nomad-agent-ca.pem
     # Client certificate, required if the agents set verify_https_client.
     cert_file: tls/global-cli-nomad.pem

@@ -8,7 +8,7 @@
 defaults:
   # File with the ACL token; it needs deploy/nomad/policy.hcl. A changed file is read again.
   token_file: secrets/nomad-token
-  # A second token with deploy/nomad/jobs-policy.hcl, for deployments and schedules. Only servers receive it.
+  # File with the token for jobs; it needs deploy/nomad/jobs-policy.hcl. Only servers receive it.
   #jobs_token_file: secrets/nomad-jobs-token
   # CA certificates to verify the agents' certificates, for https addresses.
   ca_file: tls/nomad-agent-ca.pem

@@ -1,6 +1,6 @@
-# What the exporter may read with its optional second token, --nomad.jobs-token-file:
+# What the exporter may read with its jobs token, --nomad.jobs-token-file:
 # nomad acl policy apply nomad-exporter-jobs jobs-policy.hcl
-# read-job reveals the specification of every job, including env and templates. Only servers receive this token.
+# Both capabilities reveal the specification of every job, including env and templates. Only servers receive this token.
 namespace "*" {
   capabilities = ["list-jobs", "read-job"]
 }

@@ -1,7 +1,8 @@
 # Runs two exporters. Each monitors all servers and the state of your jobs, and tells whether a server is safe to stop.
 # Before you run this job, set the addresses and the network of your servers in the first template below.
-# If your cluster has ACLs, also create a token with policy.hcl, and store the token in a Nomad variable:
-#   nomad var put nomad/jobs/nomad-exporter-servers token=SECRET_ID
+# If your cluster has ACLs, also create one token with policy.hcl and one with jobs-policy.hcl.
+# Store both tokens in a Nomad variable:
+#   nomad var put nomad/jobs/nomad-exporter-servers token=@nomad-token jobs_token=@nomad-jobs-token
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
@@ -58,7 +59,7 @@ job "nomad-exporter-servers" {
         data          = <<-YAML
           defaults:
             token_file: ../secrets/token
-            #jobs_token_file: ../secrets/jobs-token
+            jobs_token_file: ../secrets/jobs-token
           poll: {jobs: true}
           # Set the addresses of any two servers. The second is a fallback in case the first is down.
           # Set allow to the network of your servers. Discovered servers outside it are not contacted.
@@ -68,7 +69,7 @@ job "nomad-exporter-servers" {
         YAML
       }
 
-      # If your cluster has no ACLs, remove this template, and the line with token_file above.
+      # If your cluster has no ACLs, remove the next two templates, and the two lines with token files above.
       # If no key is left under defaults, remove defaults, too.
       template {
         destination = "secrets/token"
@@ -76,14 +77,11 @@ job "nomad-exporter-servers" {
         data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .token }}{{ end }}"
       }
 
-      # With ACLs, monitoring deployments and periodic schedules needs a second token, with jobs-policy.hcl.
-      # Store that token in the same Nomad variable, under the key jobs_token.
-      # Then uncomment this template, and jobs_token_file above.
-      #template {
-      #  destination = "secrets/jobs-token"
-      #  change_mode = "noop"
-      #  data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .jobs_token }}{{ end }}"
-      #}
+      template {
+        destination = "secrets/jobs-token"
+        change_mode = "noop"
+        data        = "{{ with nomadVar \"nomad/jobs/nomad-exporter-servers\" }}{{ .jobs_token }}{{ end }}"
+      }
 
       resources {
         cpu    = 100

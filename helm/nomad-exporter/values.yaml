@@ -9,7 +9,7 @@ config:
   defaults: {}
   #  cluster: production
   #  token_file: /secrets/nomad/token
-  #  jobs_token_file: /secrets/nomad-jobs/token
+  #  jobs_token_file: /secrets/nomad/jobs-token
   discover: []
   #  - {address: "https://10.0.0.1:4646"}
   agents: []

@@ -19,13 +19,13 @@ LIST_JOBS, READ_JOB_SCALING, READ_JOB = "list-jobs", "read-job-scaling", "read-j
 
 ALL_NAMESPACES = "*"
 
-AGENT_MONITORING = frozenset({AGENT_READ, NODE_READ})
-"""The capabilities that the exporter needs for agents and nodes."""
-MONITORING = AGENT_MONITORING | {LIST_JOBS, READ_JOB_SCALING}
-"""The capabilities of the exporter's token."""
-JOB_READING = frozenset({LIST_JOBS, READ_JOB_SCALING, READ_JOB})
-"""The capabilities of the exporter's second token, with which it reads jobs."""
-MANAGEMENT = MONITORING | JOB_READING | {AGENT_WRITE, OPERATOR_READ}
+MONITORING = frozenset({AGENT_READ, NODE_READ})
+"""The capabilities of the exporter's usual token, which clients receive."""
+JOB_READING = frozenset({LIST_JOBS, READ_JOB})
+"""The capabilities of the exporter's jobs token."""
+JOB_COUNTING = frozenset({LIST_JOBS, READ_JOB_SCALING})
+"""The capabilities that show the list of jobs and their counts, but no deployment or schedule."""
+MANAGEMENT = MONITORING | JOB_READING | JOB_COUNTING | {AGENT_WRITE, OPERATOR_READ}
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 

@@ -34,9 +34,9 @@ def test_nomad_replaces_a_hanging_exporter(path: Path) -> None:
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
 def test_agents_of_the_nomad_job_are_valid(job: str, tmp_path: Path) -> None:
     (agents,) = re.findall(r"<<-YAML\n(.+?)\n *YAML\n", (DEPLOY / f"nomad/{job}.nomad.hcl").read_text(), re.DOTALL)
-    files = {"local/fleet.yml": dedent(agents), "secrets/token": "of-the-variable"}
+    files = {"local/fleet.yml": dedent(agents), "secrets/token": "of-the-variable", "secrets/jobs-token": "for-jobs"}
     for name, text in files.items():
-        (tmp_path / name).parent.mkdir()
+        (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
     ended = run("--config.check", "--config.file", str(tmp_path / "local/fleet.yml"))
 

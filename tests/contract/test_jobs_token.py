@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
-from nomad_sim.api.acl import AGENT_MONITORING, LIST_JOBS, READ_JOB, Acl
+from nomad_sim.api.acl import JOB_READING, MONITORING, Acl
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.asgi import Application, Message, Receive, Send
 from nomad_sim.model.cluster import Cluster
@@ -26,9 +26,6 @@ from tests.support.waiting import eventually
 TOKEN = "11111111-70ce-4aaa-bbbb-0123456789ab"
 JOBS_TOKEN = "22222222-70ce-4aaa-bbbb-0123456789ab"
 RENEWED_TOKEN = "33333333-70ce-4aaa-bbbb-0123456789ab"
-
-JOBS_POLICY = frozenset({LIST_JOBS, READ_JOB})
-"""The capabilities of deploy/nomad/jobs-policy.hcl, which must suffice beside a token without any for jobs."""
 
 JOB_PATHS = ("/v1/job", "/v1/deployments", "/v1/evaluations", "/v1/allocations")
 
@@ -68,7 +65,7 @@ def served() -> Iterator[RecordingCluster]:
     with socket.create_server((server.host, 0)) as unused:
         port = unused.getsockname()[1]
     setups = [replace(setup, http=port) for setup in (server, *client_setups(1, [server]))]
-    acl = Acl({TOKEN: AGENT_MONITORING, JOBS_TOKEN: JOBS_POLICY, RENEWED_TOKEN: JOBS_POLICY})
+    acl = Acl({TOKEN: MONITORING, JOBS_TOKEN: JOB_READING, RENEWED_TOKEN: JOB_READING})
     with running_loop() as loop:
         api = NomadApi(Cluster(setups, Timing(), 1, time.time() - 30), acl)
         yield RecordingCluster(api, loop, lambda setup: Address(setup.host, setup.http))

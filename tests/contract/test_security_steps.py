@@ -96,9 +96,7 @@ def test_printed_policies_are_those_of_the_repository() -> None:
 
 
 def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> None:
-    namespaces = re.findall(r"namespace .+?}", " ".join(rules_of("policy.hcl").split()))
-
-    assert namespaces == ['namespace "*" { capabilities = ["list-jobs", "read-job-scaling"] }']
+    assert rules_of("policy.hcl").splitlines() == ['agent { policy = "read" }', 'node  { policy = "read" }']
 
 
 def test_steps_lead_to_mutual_tls(shell: Shell) -> None:

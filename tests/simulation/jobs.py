@@ -8,7 +8,7 @@ from tempfile import mkdtemp
 from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
-from nomad_sim.api.acl import AGENT_MONITORING, JOB_READING, Acl, in_namespace
+from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, Acl, in_namespace
 from nomad_sim.faults import inject_job_fault
 from tests.simulation.configuration import NARROW_ALLOW, load_file
 from tests.simulation.datacenter import Datacenter
@@ -19,8 +19,8 @@ from tests.simulation.machines import address_of, own_cluster
 from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
 
-OLD_TOKEN = "00000000-0000-4000-8000-000000000005"
-"""A token that may read agents and nodes, but no jobs."""
+COUNTS_TOKEN = "00000000-0000-4000-8000-000000000005"
+"""A token with the policy of release 0.3.0: it may read agents, nodes, the list of jobs and their counts."""
 
 SHOP_TOKEN = "00000000-0000-4000-8000-000000000006"
 """A token that may read agents, nodes, and the jobs of the namespace shop."""
@@ -64,7 +64,7 @@ class ClusterWithJobs:
         self.cluster = own_cluster(history)
         self._folder = folder
         self._datacenter = Datacenter(history, self.cluster)
-        tokens = {OLD_TOKEN: AGENT_MONITORING, SHOP_TOKEN: AGENT_MONITORING | in_namespace("shop", JOB_READING)}
+        tokens = {COUNTS_TOKEN: MONITORING | JOB_COUNTING, SHOP_TOKEN: MONITORING | in_namespace("shop", JOB_READING)}
         self._datacenter.api.acl = Acl({**self._datacenter.api.acl.tokens, **tokens})
         self._loop = Loop(self.cluster.world.now, self._datacenter.advance)
 
@@ -81,6 +81,10 @@ class ClusterWithJobs:
         exporter = Exporter(config, lambda: config, runtime=simulated_runtime(self._loop, self._datacenter))
         exporter.start()
         return Watcher(exporter, self._loop)
+
+    def set_policy(self, token: str, capabilities: frozenset[str]) -> None:
+        """Give a token other capabilities. No time passes."""
+        self._datacenter.api.acl = Acl({**self._datacenter.api.acl.tokens, token: capabilities})
 
     def inject(self, *faults: str) -> None:
         """Apply faults of jobs. No time passes."""

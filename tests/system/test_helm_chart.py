@@ -440,6 +440,22 @@ def test_old_kubernetes_is_refused(program: str) -> None:
     assert template(program, FLEET, "--kube-version=v1.29.3-eks-adc7111").returncode == 0
 
 
+@pytest.mark.parametrize(
+    ("config", "is_advised"),
+    [
+        ({"defaults": {"token_file": "a"}}, True),
+        ({"defaults": {"token_file": "a", "jobs_token_file": "b"}}, False),
+        ({"defaults": {"token_file": "a"}, "poll": {"jobs": False}}, False),
+        ({}, False),
+    ],
+)
+def test_notes_advise_a_jobs_token_beside_a_token(config: dict[str, Any], is_advised: bool) -> None:
+    values = {"config": {"discover": [{"address": "https://10.0.0.1:4646"}], **config}}
+    notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=values).stdout
+
+    assert ("no jobs_token_file" in notes) is is_advised
+
+
 def test_notes_have_the_commands_for_this_release() -> None:
     notes = helm("helm4", "install", "prod", CHART, "--dry-run=client", "--namespace=nomad", values=FLEET).stdout
 

@@ -12,11 +12,15 @@ from urllib.parse import quote_plus
 from nomad_exporter.cli.init import files
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.discovery.trust import needs_allow
 from nomad_exporter.nomad.agent import Credentials
 
 SUGGESTED_TOKEN_FILE = Path("nomad-token")
 """Where the token goes if flags or variables configure the cluster, and name no token file."""
+
+SUGGESTED_JOBS_TOKEN_FILE = Path("nomad-jobs-token")
+"""Where the jobs token goes in the same case."""
 
 
 def format_next_steps(
@@ -30,8 +34,7 @@ def format_next_steps(
     steps = []
     for cluster in clusters:
         if cluster.may_have_acls:
-            suggested_file = _suggest_token_file(cluster) if is_listed_in_file else SUGGESTED_TOKEN_FILE
-            steps.append(_create_tokens(directory, cluster, suggested_file))
+            steps.append(_create_tokens(directory, cluster, is_listed_in_file=is_listed_in_file))
     steps += [
         _start_exporter(endpoint, clusters, flags, is_listed_in_file=is_listed_in_file),
         _start_prometheus(directory),
@@ -43,23 +46,35 @@ def format_next_steps(
     return "\n\n".join(paragraphs) + "\n"
 
 
-def _suggest_token_file(cluster: Cluster) -> Path:
-    """Return a token file for a cluster of the configuration file. No other cluster gets the same token file."""
-    name = f"{SUGGESTED_TOKEN_FILE}-{quote_plus(cluster.name)}"
-    # The path is absolute, because the configuration file may be in another directory.
-    return Path.cwd() / name
+def _suggest_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Path]:
+    """Return a file for each token that the cluster may need and has no file for, by its key in the configuration."""
+    if not cluster.may_have_acls:
+        return {}
+    credentials = [agent.credentials for agent in cluster.agents]
+    suggested = {}
+    if not all(each.token_file for each in credentials):
+        suggested["token_file"] = SUGGESTED_TOKEN_FILE
+    if cluster.are_jobs_read and not any(each.jobs_token_file for each in credentials):
+        suggested["jobs_token_file"] = SUGGESTED_JOBS_TOKEN_FILE
+    if not is_listed_in_file:
+        return suggested
+    # Each cluster gets files of its own. They are absolute, because the configuration may be in another directory.
+    return {key: Path.cwd() / f"{file}-{quote_plus(cluster.name)}" for key, file in suggested.items()}
 
 
-def _create_tokens(directory: Path, cluster: Cluster, suggested_file: Path) -> Iterator[str]:
+def _create_tokens(directory: Path, cluster: Cluster, *, is_listed_in_file: bool) -> Iterator[str]:
     environment = "with its address in NOMAD_ADDR and its management token in NOMAD_TOKEN"
     if cluster.has_acls:
         yield f"# The cluster {cluster.name} has ACLs. Run this {environment}:"
     else:
         yield f"# If the cluster {cluster.name} has ACLs, run this {environment}:"
     credentials = [agent.credentials for agent in cluster.agents]
-    token_files = {each.token_file or suggested_file for each in credentials}
+    suggested = _suggest_files(cluster, is_listed_in_file=is_listed_in_file)
+    token_files = {each.token_file or suggested["token_file"] for each in credentials}
     yield from _apply_policy("nomad-exporter", directory / files.POLICY, token_files)
     jobs_token_files = {each.jobs_token_file for each in credentials if each.jobs_token_file}
+    if "jobs_token_file" in suggested:
+        jobs_token_files.add(suggested["jobs_token_file"])
     if jobs_token_files:
         yield from _apply_policy("nomad-exporter-jobs", directory / files.JOBS_POLICY, jobs_token_files)
 
@@ -84,29 +99,33 @@ def _start_exporter(
         yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
         words.insert(0, "NOMAD_TOKEN=")
     if is_listed_in_file:
-        for cluster in filter(_may_lack_token_file, clusters):
-            token_file = _quote(_suggest_token_file(cluster))
-            yield f"# If the cluster {cluster.name} has ACLs, first edit the configuration file."
-            yield f"# Set the token_file of {cluster.name} to {token_file}"
+        for cluster in clusters:
+            yield from _edit_configuration(cluster)
         yield shlex.join(words)
         return
 
     [cluster] = clusters
     if not cluster.seeds:
         yield "# These settings monitor only one agent. To monitor all agents and jobs, run init with --nomad.discover."
-    if _may_lack_token_file(cluster):
-        token_flag = ["--nomad.token-file", str(SUGGESTED_TOKEN_FILE)]
+    token_flags = []
+    for key, file in _suggest_files(cluster, is_listed_in_file=False).items():
+        token_flags += [SETTINGS[key].flag, str(file)]
+    if token_flags:
         if cluster.has_acls:
-            words += token_flag
+            words += token_flags
         else:
-            yield f"# If the cluster has ACLs, add {shlex.join(token_flag)}."
+            yield f"# If the cluster has ACLs, add {shlex.join(token_flags)}."
         if _would_need_allow(cluster):
             yield "# With a token but no verified TLS, also add --nomad.discover-allow with the network of your agents."
     yield shlex.join(words)
 
 
-def _may_lack_token_file(cluster: Cluster) -> bool:
-    return cluster.may_have_acls and not all(agent.credentials.token_file for agent in cluster.agents)
+def _edit_configuration(cluster: Cluster) -> Iterator[str]:
+    suggested = _suggest_files(cluster, is_listed_in_file=True)
+    if suggested:
+        yield f"# If the cluster {cluster.name} has ACLs, first edit the configuration file."
+    for key, file in suggested.items():
+        yield f"# Set the {key} of {cluster.name} to {_quote(file)}"
 
 
 def _would_need_allow(cluster: Cluster) -> bool:

@@ -47,6 +47,8 @@ class Cluster:
     listed: Sequence[Agent]
     findings: Mapping[Agent, Finding]
     """The finding of each seed's agent. A cluster without seeds has the finding of its first listed agent."""
+    are_jobs_read: bool = False
+    """Whether the settings make the exporter read the jobs of this cluster."""
 
     @property
     def agents(self) -> list[Agent]:
@@ -88,7 +90,14 @@ def survey_clusters(config: Config) -> list[Cluster]:
         for agent, finding in zip(attempts, threads.map(ask, attempts.values()), strict=True):
             findings[agent.cluster][agent] = finding
     return [
-        Cluster(name=name, seeds=seeds.get(name, ()), listed=listed[name], findings=findings[name]) for name in names
+        Cluster(
+            name=name,
+            seeds=seeds.get(name, ()),
+            listed=listed[name],
+            findings=findings[name],
+            are_jobs_read=name in config.jobs.clusters,
+        )
+        for name in names
     ]
 
 

@@ -367,18 +367,38 @@ def test_each_cluster_gets_another_token_file(init, nomad):
     assert f"Set the token_file of west to {Path.cwd()}/nomad-token-west" in output.out
 
 
-def test_cluster_with_acls_gets_a_token_of_its_own(init, nomad, monkeypatch):
+def test_cluster_with_acls_gets_two_tokens_of_its_own(init, nomad, monkeypatch):
     monkeypatch.setenv("NOMAD_TOKEN", TOKEN)
     nomad.replies = replies("global")
 
     output = init("--nomad.discover")
 
-    apply, create, start, *_ = commands(output)
+    apply, create, apply_for_jobs, create_for_jobs, start, *_ = commands(output)
     assert apply == ["nomad", "acl", "policy", "apply", "nomad-exporter", "setup/nomad/policy.hcl"]
     assert create[-2:] == [">", "nomad-token)"]
-    assert start == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover", "--nomad.token-file", "nomad-token"]
+    assert apply_for_jobs[-2:] == ["nomad-exporter-jobs", "setup/nomad/jobs-policy.hcl"]
+    assert create_for_jobs[-2:] == [">", "nomad-jobs-token)"]
+    assert start[:3] == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover"]
+    assert start[3:] == ["--nomad.token-file", "nomad-token", "--nomad.jobs-token-file", "nomad-jobs-token"]
     assert "The cluster default has ACLs" in output.out
     assert "also add --nomad.discover-allow" in output.out
+
+
+@pytest.mark.parametrize("flags", [(), ("--nomad.discover", "--no-poll.jobs")])
+def test_no_jobs_token_is_suggested_unless_jobs_are_read(init, nomad, flags):
+    nomad.replies = replies("global")
+
+    assert "jobs-token" not in init(*flags).out
+
+
+def test_jobs_token_of_a_cluster_in_the_file_is_named_by_its_key(init, nomad):
+    nomad.replies = replies("global")
+    seed = {"address": "http://10.0.0.1:4646", "cluster": "west", "token_file": "a", "allow": ["10.0.0.0/24"]}
+
+    output = init(config_file(discover=[seed]))
+
+    assert f"Set the jobs_token_file of west to {Path.cwd()}/nomad-jobs-token-west" in output.out
+    assert "Set the token_file" not in output.out
 
 
 def test_acls_are_not_claimed_without_an_answer(init, nomad):

@@ -9,11 +9,12 @@ from typing import NamedTuple
 
 import pytest
 
+from nomad_sim.api.acl import MONITORING
 from nomad_sim.api.jobs.bodies import SECRET
 from nomad_sim.model.jobs.catalogue import TOO_BIG
-from tests.simulation.jobs import OLD_TOKEN, SHOP_TOKEN, ClusterWithJobs, Watcher
+from tests.simulation.jobs import COUNTS_TOKEN, SHOP_TOKEN, ClusterWithJobs, Watcher
 from tests.support.scraping import QUESTIONS
-from tests.support.sim_requests import JOB_READER
+from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
 
 pytestmark = [
     pytest.mark.slow,  # Half an hour of simulated time.
@@ -99,7 +100,7 @@ def test_situation_has_its_states_whenever_the_exporter_starts(world: ClusterWit
     situation = SITUATIONS[name]
     core = {**HEALTHY, **situation.with_core}
     full = {**core, **situation.with_read_job}
-    early = [world.start_exporter(), world.start_exporter(jobs_token=JOB_READER)]
+    early = [world.start_exporter(COUNTS_TOKEN), world.start_exporter(jobs_token=JOB_READER)]
     world.pass_time()
     assert [exporter.states() for exporter in early] == [HEALTHY, HEALTHY]
     assert [exporter.probe("/health/jobs")[0] for exporter in early] == [200, 200]
@@ -108,7 +109,7 @@ def test_situation_has_its_states_whenever_the_exporter_starts(world: ClusterWit
     world.pass_time(situation.seconds)
     assert [exporter.states() for exporter in early] == [core, full]
 
-    late = [world.start_exporter(), world.start_exporter(jobs_token=JOB_READER)]
+    late = [world.start_exporter(COUNTS_TOKEN), world.start_exporter(jobs_token=JOB_READER)]
     world.pass_time(10.0)
     assert [exporter.states() for exporter in late] == [core, full]
     assert [exporter.probe("/health/jobs")[0] for exporter in (early[1], late[1])] == [503, 503]
@@ -166,7 +167,7 @@ def test_purged_job_leaves_nothing(world: ClusterWithJobs) -> None:
 
 
 def test_periodic_failure_outlasts_garbage_collection_until_a_run_succeeds(world: ClusterWithJobs) -> None:
-    exporter = world.start_exporter(jobs_interval="5s", timeout="1s")
+    exporter = world.start_exporter(COUNTS_TOKEN, jobs_interval="5s", timeout="1s")
     world.inject("fail-runs")
     world.pass_time(60.0)
     world.inject("collect-garbage", "repair")
@@ -179,8 +180,8 @@ def test_periodic_failure_outlasts_garbage_collection_until_a_run_succeeds(world
     assert exporter.states()["default/backup"] == "succeeded"
 
 
-def test_old_token_fails_no_poll_unless_jobs_were_asked_for(world: ClusterWithJobs) -> None:
-    upgraded, explicit = world.start_exporter(OLD_TOKEN), world.start_exporter(OLD_TOKEN, jobs=True)
+def test_missing_jobs_token_fails_no_poll_unless_jobs_were_asked_for(world: ClusterWithJobs) -> None:
+    upgraded, explicit = world.start_exporter(MONITOR), world.start_exporter(MONITOR, jobs=True)
     world.pass_time()
 
     assert failing_polls(upgraded) == set()
@@ -192,6 +193,39 @@ def test_old_token_fails_no_poll_unless_jobs_were_asked_for(world: ClusterWithJo
     assert "list-jobs" in explicit.get("/health/jobs")[1]
     assert upgraded.states() == explicit.states() == {}
     assert agent_verdicts(upgraded) == agent_verdicts(explicit) == {200}
+
+
+@pytest.mark.parametrize(
+    ("token", "reason", "states"),
+    [(MONITOR, "not_monitored", {}), (COUNTS_TOKEN, "unread", HEALTHY)],
+    ids=["agents and nodes", "counts"],
+)
+def test_rejected_jobs_token_is_reported_and_leaves_what_the_usual_token_shows(
+    world: ClusterWithJobs, token: str, reason: str, states: Mapping[str, str]
+) -> None:
+    exporter = world.start_exporter(token, UNKNOWN_TOKEN)
+    world.pass_time(FIRST_RUN_SECONDS + 30)
+
+    assert exporter.probe("/health/jobs") == (503, reason)
+    assert "--nomad.jobs-token-file" in exporter.get("/health/jobs")[1]
+    assert exporter.states() == states
+
+
+def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(world: ClusterWithJobs) -> None:
+    exporter = world.start_exporter(COUNTS_TOKEN, JOB_READER, jobs_interval="10s")
+    world.pass_time()
+    warned_page = exporter.get("/")[1]
+    assert "\nWarning: " in warned_page
+    assert agent_verdicts(exporter) == {200}
+
+    world.set_policy(COUNTS_TOKEN, MONITORING)
+    for _ in range(9):
+        world.pass_time(10)
+        assert exporter.probe("/health/jobs")[0] == 200
+
+    page = exporter.get("/")[1]
+    assert "\nWarning: " not in page
+    assert page.splitlines()[0] == warned_page.splitlines()[0]
 
 
 def test_token_for_one_namespace_sees_only_that_namespace(world: ClusterWithJobs) -> None:

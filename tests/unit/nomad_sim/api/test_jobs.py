@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 import pytest
 
-from nomad_sim.api.acl import AGENT_MONITORING, JOB_READING, MONITORING, READ_JOB, Acl, in_namespace
+from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, READ_JOB, Acl, in_namespace
 from nomad_sim.api.jobs.bodies import SECRET
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.faults import inject_job_fault
@@ -262,8 +262,8 @@ def api_with_token(capabilities: frozenset[str]) -> NomadApi:
 @pytest.mark.parametrize(
     ("capabilities", "allowed"),
     [
-        (AGENT_MONITORING, ()),
-        (MONITORING, (LIST, SCALE)),
+        (MONITORING, ()),
+        (JOB_COUNTING, (LIST, SCALE)),
         (frozenset({READ_JOB}), (SCALE, *DETAILS)),
         (JOB_READING, (LIST, SCALE, *DETAILS)),
         (in_namespace("shop", JOB_READING), (LIST,)),
