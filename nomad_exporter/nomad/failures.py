@@ -210,7 +210,8 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
         "and operator:read for /v1/operator/autopilot/health. "
-        "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs and read-job. "
+        "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs for /v1/jobs, and read-job for "
+        "everything else about jobs. "
         "Extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: Remedy(
