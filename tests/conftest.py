@@ -12,6 +12,7 @@ import pytest
 from nomad_exporter.base import logs
 from nomad_exporter.base.repeats import RepeatLimit
 from tests.support import profiles
+from tests.support.durations import FileDurations
 from tests.support.schedules import ScheduleRunner
 
 UNIT_TESTS = Path(__file__).parent / "unit"
@@ -32,8 +33,9 @@ def pytest_runtest_setup() -> None:
     logs._internal_errors = RepeatLimit()
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
     handle_ignored_signals()
+    config.pluginmanager.register(FileDurations())
 
 
 def handle_ignored_signals() -> None:
