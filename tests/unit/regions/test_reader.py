@@ -28,7 +28,7 @@ from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.routes import NomadApi
-from tests.support.clusters import bring_to_rest, calm_cluster, pass_time
+from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time
 from tests.support.model_poller import ModelTransport
 from tests.support.pages import get, handle, poll_wanted, site_of
 from tests.support.regions import read_regions, region_reader
@@ -143,16 +143,22 @@ def test_dead_server_is_replaced_by_another(monitor: Monitor) -> None:
 
 
 def test_server_that_does_not_keep_up_is_replaced_by_another(monitor: Monitor) -> None:
-    monitor.cluster.kill("s1.global")  # Another server becomes the leader.
-    monitor.poll_for(10)
-    monitor.cluster.start("s1.global")
-    monitor.poll_for(60)
-    monitor.cluster.fill_disk("s1.global")
+    follower = followers(monitor.cluster)[0]
+    monitor.faults = {name: INTERNAL_ERROR for name in SERVERS if name != follower}
+    monitor.poll_for(INTERVAL)
+    monitor.faults = {}
+    monitor.requests.clear()
+    monitor.poll_for(20)
+    assert monitor.requests.keys() == {follower}
+
+    monitor.cluster.fill_disk(follower)
     monitor.poll_for(60)
     monitor.requests.clear()
     monitor.poll_for(20)
 
-    assert monitor.requests.keys() == {"s2.global"}
+    assert monitor.snapshot(follower).reaches_leader
+    assert monitor.requests
+    assert follower not in monitor.requests
 
 
 def test_each_node_has_one_series_while_servers_take_over(monitor: Monitor) -> None:

@@ -360,6 +360,19 @@ def test_reason_for_a_failed_placement_comes_from_a_closed_list(server, placemen
     assert "secret" not in repr(server.previous)
 
 
+def test_reason_for_a_failed_placement_changes_although_the_job_does_not(server):
+    server.put("web", summary={"Queued": 1})
+    reasons = []
+    for resource in ("cpu", "memory"):
+        placements = {"app": {"DimensionExhausted": {resource: 1}}}
+        server.evaluations = [
+            {"Namespace": "default", "JobID": "web", "Status": "blocked", "FailedTGAllocs": placements}
+        ]
+        reasons.append(server.read_job("web").groups[0].placement_reason)
+
+    assert reasons == ["cpu", "memory"]
+
+
 @pytest.mark.parametrize("reply", [json_reply([]), json_reply({"JobID": "db"}), Reply(404, b"job not found")])
 def test_schedule_of_a_job_whose_id_ends_like_an_endpoint_is_unknown(server, reply):
     server.put_periodic("db/scale")

@@ -85,6 +85,10 @@ SERVICES = {
     ),
     "has a stale queued count": (service(group(2, 2, queued=1)), "running ok: 2 of 2 running"),
     "is disconnected": (service(group(0, 1, disconnected=1)), f"disconnected down: 0 of 1 running; {DISCONNECTED}"),
+    "is disconnected, and the list calls it dead": (
+        service(group(0, 1, disconnected=1), status="dead"),
+        f"disconnected down: 0 of 1 running; {DISCONNECTED}",
+    ),
     "is disconnected and replaced": (
         service(group(2, 2, disconnected=1)),
         f"running ok: 2 of 2 running; {DISCONNECTED}",
