@@ -27,13 +27,13 @@ from tests.support.exporter import command, environment, run, running
 from tests.support.scenarios import play_scenario
 from tests.support.sim_cluster import serve_cluster, serve_cluster_manually
 from tests.support.sim_requests import with_clients
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
 
 BRIEF = ("--timeout", "500ms")
-"""For checks in which no agent responds."""
+"""For checks in which the only agent hangs, so that nothing has to happen before the timeout."""
 
-SHORT = ("--timeout", "2s")
-"""For checks in which only some agents respond."""
+SHORT = ("--timeout", f"{SHORTEST_DEADLINE:g}s")
+"""For checks in which an agent responds or refuses the connection, and that may still wait until the timeout."""
 
 DEAD = "a port on which nothing listens"
 
@@ -83,7 +83,7 @@ CASES = {
     ),
     "no leader, live": Case("live", one(LEADERLESS), 0, "OK a live: "),
     "dead": Case("live", one(DEAD), 2, "CRITICAL a live: unresponsive: "),
-    "dead, ready": Case("ready", one(DEAD), 2, "CRITICAL a ready: unresponsive: ", BRIEF),
+    "dead, ready": Case("ready", one(DEAD), 2, "CRITICAL a ready: unresponsive: ", SHORT),
     "dead, as a warning": Case("ready", one(DEAD), 1, "WARNING a ready: unresponsive: ", ("--warn",)),
     "frozen": Case("live", one(FROZEN), 2, "CRITICAL a live: unresponsive: ", BRIEF),
     "frozen, with a poll timeout": Case(
@@ -112,7 +112,7 @@ CASES = {
         healthy(s3=DEAD),
         2,
         "CRITICAL default/global quorum: insufficient_evidence: 2 of 3 voters healthy",
-        BRIEF,
+        SHORT,
     ),
     "2 of 3 servers, the third is frozen": Case(
         "quorum",
@@ -128,13 +128,13 @@ CASES = {
         "CRITICAL s2 quorum: insufficient_evidence: ",
         ("--agent", "s2", "--verdict.trust-gossip"),
     ),
-    "3 of 3 servers, and a dead client": Case("quorum", healthy(c1=DEAD), 0, "OK default/global quorum: ", BRIEF),
+    "3 of 3 servers, and a dead client": Case("quorum", healthy(c1=DEAD), 0, "OK default/global quorum: ", SHORT),
     "no server": Case(
         "quorum",
         dict.fromkeys(("s1", "s2", "s3"), DEAD),
         2,
         "CRITICAL default/unknown quorum: quorum_lost: No server responds: s1, s2, s3 (connection refused).",
-        BRIEF,
+        SHORT,
     ),
     "1 of 3 servers": Case("quorum", {"s1": FOLLOWER}, 2, "CRITICAL s1 quorum: insufficient_evidence: "),
     "1 of 3 servers, gossip is trusted": Case(

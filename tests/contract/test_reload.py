@@ -53,9 +53,7 @@ class FleetFile:
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    def write(
-        self, agents: Mapping[str, RecordedAgent], *, interval: str = "300ms", more: str = "", **keys: Any
-    ) -> None:
+    def write(self, agents: Mapping[str, RecordedAgent], *, interval: str = "5s", more: str = "", **keys: Any) -> None:
         """Write a file that lists ``agents``, each with ``keys``, and append ``more``."""
         lines = [json.dumps({"name": name, "address": agent.url, **keys}) for name, agent in agents.items()]
         text = "".join(f"- {line}\n" for line in lines)

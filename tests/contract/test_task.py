@@ -17,8 +17,6 @@ from tests.support.agents import RecordedAgent
 from tests.support.exporter import run, running
 from tests.support.waiting import eventually
 
-INTERVALS = {"NOMAD_EXPORTER_POLL_INTERVAL": "200ms", "NOMAD_EXPORTER_POLL_HEALTH_INTERVAL": "200ms"}
-
 
 class UnixAgent(RecordedAgent):
     """A recorded agent that also listens on a Unix socket, as a Nomad agent does for the tasks of its node."""
@@ -67,7 +65,6 @@ def task(secrets: Path) -> dict[str, str]:
         "NOMAD_UNIX_ADDR": f"unix://{secrets}/api.sock",
         "NOMAD_SECRETS_DIR": str(secrets),
         "NOMAD_TOKEN": "fixed",
-        **INTERVALS,
     }
 
 

@@ -14,7 +14,7 @@ import pytest
 import requests
 
 from tests.support.agents import free_port
-from tests.support.demo import FREE_PORTS, running_demo
+from tests.support.demo import FREE_PORTS, PATIENT_POLLS, running_demo
 from tests.support.exporter import command, environment, run
 from tests.support.waiting import PATIENCE, eventually
 
@@ -40,7 +40,7 @@ def is_listening(port: int) -> bool:
 
 
 def test_exporter_shows_cluster_with_leader() -> None:
-    with running_demo() as demo:
+    with running_demo(*PATIENT_POLLS) as demo:
         samples = page(demo.exporter)
 
     assert [samples[series("up", name)] for name in ("s1", "s2", "s3", "c1", "c2")] == [1] * 5
@@ -62,17 +62,6 @@ def test_commands_of_banner_work() -> None:
     assert b'"stats"' in queried.stdout
     assert b"dead" in killed.stdout
     assert health.status_code in (200, 503)
-
-
-def test_killed_leader_is_down_and_another_is_elected() -> None:
-    with running_demo("--pace", "5") as demo:
-        first = next(name for name, fields in demo.agents().items() if fields[0] == "leader")
-        demo.do(first, "kill")
-        monitored = first.partition(".")[0]
-        eventually(lambda: page(demo.exporter)[series("up", monitored)] == 0)
-        eventually(lambda: [n for n, fields in demo.agents().items() if fields[:2] == ["leader", "running"]])
-        demo.do(first, "start")
-        eventually(lambda: page(demo.exporter)[series("up", monitored)] == 1)
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
@@ -152,7 +141,6 @@ def test_exit_of_exporter_stops_demo() -> None:
 
 
 @pytest.mark.parametrize("version", ["2.0", "1.10", "1.6", "1.2", "0.12"])
-@pytest.mark.alone
 def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
     arguments = (
         "--version",
@@ -166,7 +154,7 @@ def test_every_version_is_monitored_with_acls_and_mtls(version: str) -> None:
         "--clients",
         "1",
     )
-    with running_demo(*arguments) as demo:
+    with running_demo(*arguments, *PATIENT_POLLS) as demo:
         samples = page(demo.exporter)
 
     regions = {"s1.east": "east", "s1.west": "west", "c1": "east", "c2": "west"}

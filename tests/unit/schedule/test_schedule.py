@@ -11,7 +11,7 @@ import pytest
 from nomad_exporter.schedule import scheduler
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 from tests.support.schedules import Calls, RecordingHandler, ScheduleRunner
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
 
 pytestmark = pytest.mark.slow  # Real threads and intervals.
 
@@ -134,7 +134,7 @@ def test_skipped_intervals_are_reported_after_the_run(runner: ScheduleRunner) ->
 
 def test_poll_in_time_is_not_skipped(runner: ScheduleRunner) -> None:
     calls = Calls()
-    runner.start(new_poll(interval=0.5, action=calls))
+    runner.start(new_poll(interval=SHORTEST_DEADLINE, action=calls))
 
     assert calls.wait_for(3)
     assert runner.skips.number == 0

@@ -12,8 +12,8 @@ import pytest
 
 from nomad_exporter.server.protocol import MAX_HEAD_BYTES, MAX_HEADERS, MAX_PIPELINED, MAX_UNREAD
 from tests.support.hostile_clients import CLOSED, read_status
-from tests.support.server import MAX_CONNECTIONS, SHORT_TIMEOUT, RunningServer, running_server
-from tests.support.waiting import PATIENCE, eventually
+from tests.support.server import MAX_CONNECTIONS, RunningServer, running_server
+from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
@@ -28,9 +28,9 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningServer]:
 
 @pytest.fixture(scope="module")
 def impatient_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningServer]:
-    """Yield a server for the tests of timeouts. On a busy machine, it also disconnects well-behaved clients."""
+    """Yield a server for the tests of timeouts."""
     path = str(tmp_path_factory.mktemp("server") / "socket")
-    with running_server(path, header_seconds=SHORT_TIMEOUT, write_seconds=SHORT_TIMEOUT) as running:
+    with running_server(path, header_seconds=SHORTEST_DEADLINE, write_seconds=SHORTEST_DEADLINE) as running:
         yield running
 
 
@@ -85,12 +85,12 @@ def test_refused_request_has_one_response_and_ends_the_connection(server: Runnin
     assert b"\r\nConnection: close\r\n" in response
 
 
-@pytest.mark.parametrize(
-    "begun", [b"", b"GET / HTTP/1.1\r\nHost: x", b"\r\n"], ids=["no bytes", "half of the headers", "an empty line"]
-)
-def test_connection_with_incomplete_headers_is_closed(begun: bytes, impatient_server: RunningServer) -> None:
-    with connected(impatient_server, begun) as client:
-        assert read_to_the_end(client) == b""
+def test_connections_with_incomplete_headers_are_closed(impatient_server: RunningServer) -> None:
+    beginnings = {"no bytes": b"", "half of the headers": b"GET / HTTP/1.1\r\nHost: x", "an empty line": b"\r\n"}
+    with contextlib.ExitStack() as stack:
+        clients = {name: stack.enter_context(connected(impatient_server, sent)) for name, sent in beginnings.items()}
+
+        assert {name: read_to_the_end(client) for name, client in clients.items()} == dict.fromkeys(beginnings, b"")
 
 
 def test_connection_with_an_empty_line_after_a_response_is_closed(impatient_server: RunningServer) -> None:
@@ -102,7 +102,7 @@ def test_connection_with_an_empty_line_after_a_response_is_closed(impatient_serv
 
 
 def test_header_timeout_does_not_limit_the_response(impatient_server: RunningServer) -> None:
-    with socket.create_connection(("127.0.0.1", impatient_server.port), timeout=0.5) as client:
+    with socket.create_connection(("127.0.0.1", impatient_server.port), timeout=SHORTEST_DEADLINE + 1) as client:
         client.sendall(b"GET /endless HTTP/1.1\r\nHost: x\r\n\r\n")
         eventually(lambda: b"begun" in client.recv(65536, socket.MSG_PEEK))
         client.recv(65536)

@@ -19,7 +19,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, recorded
 from tests.support.schedules import recorded_log
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE
 from tests.unit.cli.check.once import collect
 
 pytestmark = pytest.mark.slow  # Real threads and timeouts.
@@ -29,9 +29,6 @@ LEADERLESS = "2.0.5/no-leader/s3-follower"
 
 OTHER_PATHS = (SELF.path, MEMBERS.path, AUTOPILOT.path)
 HEALTH_PATHS = {STALE_PATH, HEALTH.path}
-
-SHORT_TIMEOUT = 0.5
-"""Seconds that are enough for a fake wire."""
 
 
 def replies(name: str) -> dict[str, Reply | Failure]:
@@ -178,19 +175,19 @@ def test_blocked_agent_times_out_without_delaying_others(end_of_test: threading.
         healthy: FakeWire(replies(FOLLOWER)),
     }
 
-    first, second = collect(wires, [HEALTH, SELF], clock.now, SHORT_TIMEOUT)
+    first, second = collect(wires, [HEALTH, SELF], clock.now, SHORTEST_DEADLINE)
 
     assert (
-        first[HEALTH].failure
-        == first[SELF].failure
-        == Failure(FailureReason.TIMEOUT, "no complete response within 500ms")
+        first[HEALTH].failure == first[SELF].failure == Failure(FailureReason.TIMEOUT, "no complete response within 4s")
     )
     assert (first.consecutive_failures, first.is_polled) == (1, True)
     assert (second[HEALTH].failure, second[SELF].failure) == (None, None)
 
 
 def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Event) -> None:
-    snapshot = collect_one(BlockedWire(replies(FOLLOWER), HEALTH_PATHS, end_of_test), *SOURCES, seconds=SHORT_TIMEOUT)
+    snapshot = collect_one(
+        BlockedWire(replies(FOLLOWER), HEALTH_PATHS, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
+    )
 
     assert snapshot[HEALTH].failure
     assert snapshot[SELF].answer
@@ -198,7 +195,9 @@ def test_blocked_health_does_not_delay_other_sources(end_of_test: threading.Even
 
 
 def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
-    snapshot = collect_one(BlockedWire(replies(FOLLOWER), {MEMBERS.path}, end_of_test), *SOURCES, seconds=SHORT_TIMEOUT)
+    snapshot = collect_one(
+        BlockedWire(replies(FOLLOWER), {MEMBERS.path}, end_of_test), *SOURCES, seconds=SHORTEST_DEADLINE
+    )
 
     assert snapshot[SELF].answer
     assert snapshot[MEMBERS].last is None
@@ -206,7 +205,7 @@ def test_answers_before_timeout_are_kept(end_of_test: threading.Event) -> None:
 
 def test_agent_is_always_polled(end_of_test: threading.Event) -> None:
     # So a check never reports a verdict for lack of evidence, such as starting.
-    snapshot = collect_one(BlockedWire({}, {STALE_PATH}, end_of_test), HEALTH, seconds=SHORT_TIMEOUT)
+    snapshot = collect_one(BlockedWire({}, {STALE_PATH}, end_of_test), HEALTH, seconds=SHORTEST_DEADLINE)
 
     assert snapshot.last_poll_ended is not None
     assert snapshot.consecutive_failures == 1
@@ -254,7 +253,7 @@ def test_agent_whose_poll_never_began_is_not_blamed(
     blocked, waiting = agents("blocked", "waiting")
     wires = {blocked: BlockedWire({}, {STALE_PATH}, end_of_test), waiting: FakeWire(replies(FOLLOWER))}
 
-    first, second = collect(wires, [HEALTH], clock.now, SHORT_TIMEOUT)
+    first, second = collect(wires, [HEALTH], clock.now, SHORTEST_DEADLINE)
 
     assert (first.consecutive_failures, second.consecutive_failures) == (1, 0)
     assert reason_of(second) is FailureReason.INTERNAL

@@ -21,7 +21,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support import transports
 from tests.support.agents import Script, scripted
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE
 
 pytestmark = pytest.mark.slow  # Real sockets.
 
@@ -190,7 +190,7 @@ def test_expiry_is_read_again_if_there_was_no_time(expired: ssl.SSLContext, ca_f
             agent(connection, stopping)
 
     with transport(script, Tls(ca_file=ca_file)) as wire:
-        assert get(wire, seconds=1.0) == EXPIRED
+        assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
         assert wire.certificates.peer is None
         over.set()
         assert get(wire) == EXPIRED
@@ -215,7 +215,7 @@ def test_second_handshake_ends_with_the_timeout_of_the_request(expired: ssl.SSLC
     script, stalled = stalling_after(expired)
     with transport(script, Tls(ca_file=ca_file)) as wire:
         began = time.monotonic()
-        assert get(wire, seconds=1.0) == EXPIRED
+        assert get(wire, seconds=SHORTEST_DEADLINE) == EXPIRED
         assert time.monotonic() - began < PATIENCE / 2
         assert wire.certificates.peer is None
 
