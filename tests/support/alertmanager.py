@@ -31,7 +31,13 @@ class Alertmanager:
 
     def active(self) -> list[Labels]:
         """Return the labels of the alerts that no other alert inhibits."""
-        query = {"active": "true", "inhibited": "false"}
+        return self._alerts(active="true", inhibited="false")
+
+    def inhibited(self) -> list[Labels]:
+        """Return the labels of the alerts that another alert inhibits."""
+        return self._alerts(active="false", inhibited="true")
+
+    def _alerts(self, **query: str) -> list[Labels]:
         found = send("GET", f"{self.url}/api/v2/alerts", params=query).json()
         return [alert["labels"] for alert in found]
 

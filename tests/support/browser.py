@@ -15,6 +15,10 @@ from tests.support.waiting import PATIENCE
 
 ColorScheme = Literal["light", "dark"]
 
+WIDE = 1400
+TABLET = 800
+NARROW = 360
+
 
 @dataclass
 class OpenPage:
@@ -47,7 +51,7 @@ def browser() -> Iterator[Browser]:
 
 
 @contextlib.contextmanager
-def opened(browser: Browser, url: str, width: int = 1400, scheme: ColorScheme = "light") -> Iterator[OpenPage]:
+def opened(browser: Browser, url: str, width: int = WIDE, scheme: ColorScheme = "light") -> Iterator[OpenPage]:
     """Open a page within the block, in a window of this width."""
     context = browser.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme)
     page = context.new_page()

@@ -52,10 +52,6 @@ class Prometheus:
         """Return the labels of the alerts that are firing."""
         return [alert["labels"] for alert in self.get("alerts")["alerts"] if alert["state"] == "firing"]
 
-    def active(self) -> list[Mapping[str, str]]:
-        """Return the labels of the alerts that are pending or firing."""
-        return [alert["labels"] for alert in self.get("alerts")["alerts"]]
-
     def scrapes(self) -> list[dict[float, bool]]:
         """Return for each target whether each of its scrapes succeeded, by the Unix time of the scrape."""
         targets = self.get("query", query="up[1h]")["result"]
@@ -116,7 +112,12 @@ def _is_up(scrapes: Mapping[float, bool], at: float) -> bool:
 
 
 def scraping(
-    urls: Iterable[str], folder: Path, rules: str = "", interval: str = SCRAPE_INTERVAL, **options: Any
+    urls: Iterable[str],
+    folder: Path,
+    rules: str = "",
+    interval: str = SCRAPE_INTERVAL,
+    alertmanager_url: str = "",
+    **options: Any,
 ) -> AbstractContextManager[Prometheus]:
     """Run a Prometheus within the block that scrapes the exporters at ``urls`` and evaluates ``rules``.
 
@@ -124,7 +125,7 @@ def scraping(
     """
     targets = [urlsplit(url).netloc for url in urls]
     job = {"job_name": "nomad", "static_configs": [{"targets": targets}], **options}
-    return running([job], len(targets), folder, rules, interval)
+    return running([job], len(targets), folder, rules, interval, alertmanager_url)
 
 
 @contextlib.contextmanager
@@ -134,6 +135,7 @@ def running(
     folder: Path,
     rules: str = "",
     interval: str = SCRAPE_INTERVAL,
+    alertmanager_url: str = "",
 ) -> Iterator[Prometheus]:
     """Run a Prometheus within the block, with its files in ``folder``, that finds a number of ``targets``."""
     rule_file = folder / "rules.yml"
@@ -143,6 +145,8 @@ def running(
         "rule_files": [str(rule_file)],
         "scrape_configs": scrape_configs,
     }
+    if alertmanager_url:
+        config["alerting"] = {"alertmanagers": [{"static_configs": [{"targets": [urlsplit(alertmanager_url).netloc]}]}]}
     (folder / "prometheus.yml").write_text(json.dumps(config))  # YAML includes JSON.
     log = folder / "log"
     with log.open("wb") as stderr:

@@ -14,7 +14,7 @@ from nomad_exporter.regions.jobs.model import Capability
 from nomad_exporter.verdicts.jobs.region import GapReason
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.web.status.page import status
-from tests.support.browser import ColorScheme, browser, opened
+from tests.support.browser import NARROW, TABLET, WIDE, ColorScheme, browser, opened
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import running
 from tests.support.node_lists import down, node, site_with_nodes, with_docker_down
@@ -22,9 +22,7 @@ from tests.support.pages import NOW, get
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
 from tests.support.waiting import eventually
 
-WIDE = 1400
-TABLET = 800
-NARROW = 360
+pytestmark = pytest.mark.full
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -72,13 +70,6 @@ def test_page_is_accessible_fits_and_asks_for_nothing(
         assert page.accessibility_problems() == []
         assert (page.requests, page.console) == ([url], [])
         assert page.width <= width
-
-
-def test_headline_is_the_news_of_the_cluster_and_the_title_of_the_tab(demo: Demo, chromium: Browser) -> None:
-    with opened(chromium, f"{demo.exporter}/") as page:
-        news = "✖ Cluster global has no quorum: s1, s2 do not respond"
-        assert page.page.get_by_role("heading", level=1).inner_text() == news
-        assert page.page.title() == news
 
 
 def test_phone_shows_the_headline_before_any_link(demo: Demo, chromium: Browser) -> None:

@@ -1,27 +1,27 @@
-"""Play a plan: the simulated cluster, the real exporter with discovery, and scrapes as in examples/prometheus.yml."""
+"""Play a plan: the simulated cluster, the real exporter with discovery, and a Prometheus with the rules."""
 
 from __future__ import annotations
 
 import json
-from collections import deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import ip_network
 from pathlib import Path
+from typing import NamedTuple
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.timing import Timing
 from nomad_sim.setup import Setup
 from tests.simulation.configuration import load_file
-from tests.simulation.datacenter import Datacenter, NoListener
+from tests.simulation.datacenter import Datacenter
 from tests.simulation.exporter import respond, simulated_runtime
 from tests.simulation.fleet.plan import MINUTE, Action, Event, Plan
-from tests.simulation.fleet.scrapes import Firing, Scrapes
 from tests.simulation.history import History
 from tests.simulation.loop import Loop
 from tests.simulation.machines import OWN_NETWORK, address_of, client_setup, introduced, server_setup
-from tests.support import sim_requests
+from tests.simulation.prometheus import SimulatedPrometheus
 
 POOL = "spot"
 
@@ -48,8 +48,16 @@ DOWNTIME = 30.0
 COARSE_POLLS = {"interval": "60s", "health_interval": "30s", "jobs_interval": "60s"}
 """Settings of the exporter with a fifth of the default requests."""
 
-_EXPORTER = {"job": "nomad", "instance": "exporter:9441"}
-_TARGET_LABELS = {"agent": "agent", "nomad_cluster": "cluster", "nomad_region": "region"}
+
+class Alert(NamedTuple):
+    """The alerts with one name and one severity."""
+
+    name: str
+    severity: str
+
+
+Firing = Mapping[Alert, Mapping[int, int]]
+"""How many alerts are firing in each minute in which any is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,18 +72,19 @@ class Outcome:
 def play(plan: Plan, rules: Sequence[str], folder: Path, polls: Mapping[str, str] = COARSE_POLLS) -> Outcome:
     """Play a plan, and evaluate the texts of rule files on all scrapes. ``polls`` are settings of the exporter."""
     fleet = _Fleet(plan, folder, polls)
-    scrapes = Scrapes(rules)
+    prometheus = SimulatedPrometheus(rules, fleet.datacenter)
     try:
         for minute in range(1, 1 + round(plan.seconds / MINUTE)):
             fleet.run_until(minute * MINUTE)
-            fleet.scrape(scrapes, FORMING_MINUTES + minute)
+            prometheus.scrape(FORMING_MINUTES + minute, fleet.get_page)
     finally:
         fleet.stop()
-    firing = {
-        alert: {minute - FORMING_MINUTES: count for minute, count in counts.items()}
-        for alert, counts in scrapes.firing_alerts(folder).items()
-    }
-    return Outcome(firing, len(scrapes.series), plan.size + plan.count(Action.LAUNCH) - fleet.listed_nodes)
+    firing: defaultdict[Alert, dict[int, int]] = defaultdict(dict)
+    for minute, alerts in prometheus.alerts(folder).items():
+        counts = Counter(Alert(labels["alertname"], labels["severity"]) for labels in alerts)
+        for alert, count in counts.items():
+            firing[alert][minute - FORMING_MINUTES] = count
+    return Outcome(dict(firing), len(prometheus.series), plan.size + plan.count(Action.LAUNCH) - fleet.listed_nodes)
 
 
 class _Fleet:
@@ -87,8 +96,7 @@ class _Fleet:
         setups = [*map(self._complete, self._servers), *map(self._client, range(plan.size))]
         self._cluster = Cluster(setups, replace(TIMING, node_gc_threshold=plan.node_gc_threshold), 0, 0.0)
         self._cluster.advance(FORMING_MINUTES * MINUTE)
-        self._datacenter = Datacenter(History(), self._cluster)
-        self._targets: list[dict] = []
+        self.datacenter = Datacenter(History(), self._cluster)
 
         seed = {"address": f"http://{address_of(self._servers[0])}", "allow": [str(NETWORK)]}
         file = folder / "nomad-exporter.yml"
@@ -109,15 +117,12 @@ class _Fleet:
             self._apply(event)
         self._loop.run_until(FORMING_MINUTES * MINUTE + time)
 
-    def scrape(self, scrapes: Scrapes, minute: int) -> None:
-        """Scrape the exporter, and the telemetry of each target that its service discovery has last listed."""
-        scrapes.add(minute, _EXPORTER, self._get("/metrics"))
-        if listed := self._get("/sd"):
-            self._targets = json.loads(listed)
-        for group in self._targets:
-            [address] = group["targets"]
-            labels = {name: group["labels"].get(f"__meta_nomad_{meta}", "") for name, meta in _TARGET_LABELS.items()}
-            scrapes.add(minute, {"job": "nomad-agents", "instance": address, **labels}, self._telemetry(address))
+    def get_page(self, path: str) -> str | None:
+        """Return the body of the exporter's response, or None unless there is one with the status 200."""
+        if self._exporter is None:
+            return None
+        response = respond(self._exporter, self._loop, path)
+        return response.body.decode() if response.status_code == 200 else None
 
     def stop(self) -> None:
         """End the exporter with all its requests."""
@@ -132,35 +137,21 @@ class _Fleet:
                 self._cluster.drain(client.name)
             case Action.TERMINATE:
                 self._cluster.kill(client.name)
-                self._datacenter.retired.add(client.name)
+                self.datacenter.retired.add(client.name)
             case Action.RESTART_EXPORTER:
                 self.stop()
                 self._start_exporter(after=DOWNTIME)
 
     def _start_exporter(self, after: float) -> None:
-        self._loop = Loop(self._cluster.world.now, self._datacenter.advance)
+        self._loop = Loop(self._cluster.world.now, self.datacenter.advance)
         self._exporter: Exporter | None = None
 
         def start() -> None:
-            runtime = simulated_runtime(self._loop, self._datacenter)
+            runtime = simulated_runtime(self._loop, self.datacenter)
             self._exporter = Exporter(self._config, lambda: self._config, runtime=runtime)
             self._exporter.start()
 
         self._loop.call_at(self._loop.now + after, start)
-
-    def _get(self, path: str) -> str | None:
-        """Return the body of the exporter's response, or None unless there is one with the status 200."""
-        if self._exporter is None:
-            return None
-        response = respond(self._exporter, self._loop, path)
-        return response.body.decode() if response.status_code == 200 else None
-
-    def _telemetry(self, address: str) -> str | None:
-        listeners = self._datacenter.listeners(address)
-        if isinstance(listeners, NoListener):
-            return None
-        [(api, agent)] = listeners
-        return sim_requests.respond(api, agent.name, "GET /v1/metrics?format=prometheus").body.decode()
 
     def _client(self, number: int) -> Setup:
         setup = client_setup(f"spot-{number}", str(FIRST_CLIENT + number), False)

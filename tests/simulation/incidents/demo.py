@@ -28,24 +28,26 @@ from tests.simulation.loop import Loop
 from tests.support.incident_checks import Findings, Names
 from tests.support.sim_requests import JOB_READER, MONITOR
 
+NOMAD_TIMING = Timing()
+
 
 class SimulatedDemo:
     """A demo with these ``options``, from its start until ``stop``. The exporter's files are written to ``folder``."""
 
-    def __init__(self, options: Options, folder: Path) -> None:
+    def __init__(self, options: Options, folder: Path, timing: Timing = NOMAD_TIMING) -> None:
         self.options = options
         self._folder = folder
-        self.cluster = Cluster(layout.setups(options, None), Timing(), options.seed, 0.0)
+        self.cluster = Cluster(layout.setups(options, None), timing, options.seed, 0.0)
         self.cluster.advance(CLUSTER_AGE_SECONDS)
-        datacenter = Datacenter(History(chance=options.seed), self.cluster)
-        self._api = datacenter.api
-        self._loop = Loop(self.now, datacenter.advance)
+        self.datacenter = Datacenter(History(chance=options.seed), self.cluster)
+        self._api = self.datacenter.api
+        self._loop = Loop(self.now, self.datacenter.advance)
 
         self._server = _ServerWithoutSockets(self._api, lambda: self.now, {EXPORTER_TOKEN: MONITOR})
         self._server.on_change = self._reload_exporter
         self._runner = IncidentRunner(self._server, self._api, options.pace, print)
 
-        runtime = simulated_runtime(self._loop, datacenter)
+        runtime = simulated_runtime(self._loop, self.datacenter)
         self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
         self._exporter.start()
 

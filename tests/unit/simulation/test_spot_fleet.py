@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.simulation.fleet.plan import HOUR, MINUTE, Action, Event, Plan, spot_day
-from tests.simulation.fleet.play import POOL, Outcome, play
-from tests.simulation.fleet.scrapes import Alert
+from tests.simulation.fleet.play import POOL, Alert, Outcome, play
 from tools.rules import FILES
 
 pytestmark = [

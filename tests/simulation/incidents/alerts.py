@@ -1,0 +1,59 @@
+"""Play an incident for many minutes, and find the alerts that it raises."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from nomad_sim.incidents.requirements import fit_options
+from nomad_sim.incidents.scenario import Incident
+from nomad_sim.model.timing import Timing
+from nomad_sim.options import Options
+from tests.simulation.incidents.demo import SimulatedDemo
+from tests.simulation.limits import POLL_INTERVAL
+from tests.simulation.prometheus import SimulatedPrometheus, Timeline
+
+HEALTHY_MINUTES = 3
+"""How long Prometheus sees a healthy cluster before the first step."""
+
+TIMING = Timing(
+    heartbeat_interval=(0.8, 0.9),
+    leader_lease_timeout=1.0,
+    election_timeout=(2.0, 4.0),
+    gossip_interval=2.0,
+    scheduler_interval=2.0,
+)
+"""The servers talk less often than Nomad's, which saves half of the time. No alert depends on single seconds."""
+
+
+def play_for_alerts(
+    incident: Incident, step_minutes: Sequence[int], rules: Sequence[str], folder: Path, state: str = "firing"
+) -> Timeline:
+    """Play the first steps of an incident, each for its ``step_minutes``. Return the alerts that have a ``state``.
+
+    ``rules`` are the texts of rule files. The first step begins just after the scrape of minute 0.
+    """
+    options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
+    demo = SimulatedDemo(options, folder, TIMING)
+    prometheus = SimulatedPrometheus(rules, demo.datacenter)
+    minute = 0
+
+    def get_page(path: str) -> str | None:
+        status, body = demo.get(path)
+        return body if status == 200 else None
+
+    def watch(minutes: int) -> None:
+        nonlocal minute
+        for _ in range(minutes):
+            demo.pass_time(60.0)
+            minute += 1
+            prometheus.scrape(minute, get_page)
+
+    try:
+        watch(HEALTHY_MINUTES)
+        for number, minutes in enumerate(step_minutes, 1):
+            demo.run_step(incident, number)
+            watch(minutes)
+    finally:
+        demo.stop()
+    return {minute - HEALTHY_MINUTES: alerts for minute, alerts in prometheus.alerts(folder, state).items()}
