@@ -25,6 +25,16 @@ from tests.support.agents import RecordedAgent, blackholed_leader, free_port, sc
 from tests.support.clusters import server_setups
 from tests.support.exporter import command, environment, run, running
 from tests.support.scenarios import play_scenario
+from tests.support.sentences import (
+    AGENT_IS_LIVE,
+    CAN_LOSE_A_VOTER,
+    CLIENT_IS_READY,
+    SERVER_IS_READY,
+    SLOW_LEADER,
+    UNRESOLVED_HOST,
+    UNVERIFIED,
+    unhealthy_server,
+)
 from tests.support.sim_cluster import serve_cluster, serve_cluster_manually
 from tests.support.sim_requests import with_clients
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
@@ -67,17 +77,15 @@ CUT_OFF = "2.0.5/no-leader-for-long/c1-client"
 DENIED = "2.0.5/acl/anonymous"
 
 CASES = {
-    "healthy server is live": Case("live", one(FOLLOWER), 0, "OK a live: The agent is responding."),
-    "healthy server is ready": Case("ready", one(FOLLOWER), 0, "OK a ready: The server is ready."),
-    "healthy client is ready": Case("ready", one(CLIENT), 0, "OK a ready: The client is ready."),
+    "healthy server is live": Case("live", one(FOLLOWER), 0, f"OK a live: {AGENT_IS_LIVE}"),
+    "healthy server is ready": Case("ready", one(FOLLOWER), 0, f"OK a ready: {SERVER_IS_READY}"),
+    "healthy client is ready": Case("ready", one(CLIENT), 0, f"OK a ready: {CLIENT_IS_READY}"),
     "healthy server reports its health": Case("health", one(FOLLOWER), 0, "OK a health: Nomad reports server: ok."),
     "server of an old version": Case("ready", one("1.6.10/healthy/s1-follower"), 0, "OK a ready: "),
     "leader just died": Case(
         "ready", one("2.0.5/leader-just-died/s3-follower"), 2, "CRITICAL a ready: leader_unreachable: "
     ),
-    "no leader": Case(
-        "ready", one(LEADERLESS), 2, "CRITICAL a ready: no_leader: The server's health check fails: no leader."
-    ),
+    "no leader": Case("ready", one(LEADERLESS), 2, f"CRITICAL a ready: no_leader: {unhealthy_server('no leader')}"),
     "no leader, health of Nomad": Case(
         "health", one(LEADERLESS), 2, "CRITICAL a health: unhealthy: Nomad reports server: no leader."
     ),
@@ -104,9 +112,7 @@ CASES = {
     "missing token file": Case(
         "live", one(FOLLOWER), 3, "UNKNOWN a live: poll_error: ", env={"NOMAD_EXPORTER_NOMAD_TOKEN_FILE": "/no/such"}
     ),
-    "3 of 3 servers": Case(
-        "quorum", healthy(), 0, "OK default/global quorum: Any one voter can be lost: 3 of 3 voters"
-    ),
+    "3 of 3 servers": Case("quorum", healthy(), 0, f"OK default/global quorum: {CAN_LOSE_A_VOTER}"),
     "2 of 3 servers": Case(
         "quorum",
         healthy(s3=DEAD),
@@ -297,7 +303,7 @@ def test_unresponsive_leader_is_reported() -> None:
         ended = check("ready", "--nomad.address", str(address), *SHORT)
 
     assert ended.returncode == 2
-    assert "ready: leader_unreachable: The server's health check fails: leader did not respond within" in ended.stdout
+    assert f"ready: leader_unreachable: {unhealthy_server(SLOW_LEADER).removesuffix('.')}" in ended.stdout
 
 
 @pytest.fixture(scope="module")
@@ -329,7 +335,7 @@ def test_agent_with_mutual_tls_accepts_a_client_certificate(mtls_url: str, files
 @pytest.mark.parametrize(
     ("missing", "text"),
     [
-        pytest.param({"NOMAD_CACERT"}, "cannot verify agent certificate", id="no CA"),
+        pytest.param({"NOMAD_CACERT"}, UNVERIFIED, id="no CA"),
         pytest.param(
             {"NOMAD_CLIENT_CERT", "NOMAD_CLIENT_KEY"}, "requires a client certificate", id="no client certificate"
         ),
@@ -407,7 +413,7 @@ def test_hanging_name_resolution_proves_nothing() -> None:
 
         assert (process.returncode, err) == (3, "")
         assert "UNKNOWN nomad.example.org:4646 live: " in out
-        assert "cannot resolve host name" in out
+        assert UNRESOLVED_HOST in out
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])

@@ -19,6 +19,7 @@ import requests
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, run, running, running_as_configured
 from tests.support.profiles import share
+from tests.support.sentences import RELOAD_FAILED_IN_LOG, RELOAD_FAILED_IN_RESPONSE, ignored_beside_agents
 from tests.support.waiting import PATIENCE, eventually
 
 SERVER = "2.0.5/healthy/s1-follower"
@@ -241,7 +242,7 @@ def test_invalid_file_changes_nothing_and_logs_one_line(fleet: FleetFile, agents
         assert value(exporter, f"{metric}success_timestamp_seconds") > loaded_at
 
     for line, (_, error) in zip(lines(exporter, "level=error"), INVALID, strict=True):
-        assert re.search(rf'msg="reload failed, keeping the current configuration" error="{fleet.path}{error}', line)
+        assert re.search(rf'msg="{RELOAD_FAILED_IN_LOG}" error="{fleet.path}{error}', line)
 
 
 @pytest.mark.parametrize(("more", "error"), INVALID)
@@ -321,7 +322,7 @@ def test_post_with_an_invalid_file_is_a_500_with_the_error(fleet: FleetFile, age
         response = post_reload(exporter)
 
         assert response.status_code == 500
-        assert response.text == "reload failed, configuration unchanged; see the log\n"
+        assert response.text == f"{RELOAD_FAILED_IN_RESPONSE}\n"
         assert monitored(exporter) == ["s1", "s2", "s3"]
 
 
@@ -384,7 +385,7 @@ def test_settings_of_one_agent_are_ignored_with_a_list_of_agents(
     with running_with(fleet, env=variables) as exporter:
         eventually(lambda: all(polls(exporter, agent) >= 2 for agent in listed))
 
-    warnings = [f'level=warn msg="{name} is ignored: the configuration file lists agents"' for name in variables]
+    warnings = [f'level=warn msg="{ignored_beside_agents(name)}"' for name in variables]
     assert [line.partition(" ")[2] for line in lines(exporter, "ignored")] == warnings
     assert agents["s3"].requests == []
     for agent in listed.values():

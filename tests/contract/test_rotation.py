@@ -25,6 +25,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support.agents import RecordedAgent, answer, scripted
 from tests.support.answers import recorded
+from tests.support.sentences import UNVERIFIED
 from tests.support.transports import fresh_credentials
 from tests.support.waiting import PATIENCE, eventually
 
@@ -96,11 +97,7 @@ def replace_file(file: Path, content: bytes) -> None:
 
 def describe(outcome: Reply | Failure) -> str:
     """Return ``ok``, ``untrusted`` if the agent's certificate was rejected, or else the outcome as text."""
-    if (
-        isinstance(outcome, Failure)
-        and outcome.reason is FailureReason.TLS
-        and outcome.detail.startswith("cannot verify agent certificate")
-    ):
+    if isinstance(outcome, Failure) and outcome.reason is FailureReason.TLS and outcome.detail.startswith(UNVERIFIED):
         return "untrusted"
     return "ok" if outcome == ANSWER else str(outcome)
 

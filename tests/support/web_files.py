@@ -8,6 +8,8 @@ from pathlib import Path
 
 import trustme
 
+from tests.support.sentences import NO_ALIASES, NOT_A_CA, NOT_A_COUNT, OTHER_KEY, missing_file
+
 HASH = "$2y$04$STBYFMeoACeR1BKA2E8v7OxFdnC6b3K.tlTvcpxc2ZBlfcixOad7G"
 """The bcrypt hash of ``PASSWORD``, of the least cost."""
 
@@ -68,11 +70,11 @@ FILES: Mapping[str, WebFile] = {
     "missing certificate": bad("tls_server_config: {key_file: server.key}", "must have a cert_file"),
     "certificate that does not exist": bad(
         "tls_server_config:\n  cert_file: no.crt\n  key_file: server.key",
-        "web.yml:2: tls_server_config.cert_file: must be the path of a PEM file with the certificate (No such file",
+        f"web.yml:2: tls_server_config.cert_file: {missing_file('cert_file')}",
     ),
     "key of another certificate": bad(
         "tls_server_config: {cert_file: server.crt, key_file: other.key}",
-        "tls_server_config.cert_file: FOLDER/server.crt: does not belong to the key other.key",
+        f"tls_server_config.cert_file: FOLDER/server.crt: {OTHER_KEY} other.key",
     ),
     "CA without a policy": tls(
         "client_ca_file: ca.pem",
@@ -81,7 +83,7 @@ FILES: Mapping[str, WebFile] = {
     ),
     "CA that does not exist": tls(
         "client_auth_type: RequireAndVerifyClientCert, client_ca_file: no.pem",
-        "client_ca_file: must be the path of a PEM file with CA certificates (No such file or directory)",
+        f"client_ca_file: {missing_file('ca_file')}",
         promtool=False,
     ),
     "unknown policy": tls("client_auth_type: Always", f"{ONE_OF_AUTH} (got 'Always')", promtool=False),
@@ -103,10 +105,8 @@ FILES: Mapping[str, WebFile] = {
     "order of curves": tls("curve_preferences: [X25519, CurveP256]", "must have one curve; an order of preference"),
     "version without certificate": WebFile("tls_server_config: {min_version: TLS13}", "must have a cert_file"),
     "no version": tls("min_version: TLS13, max_version: TLS12", "max_version: must be at least min_version"),
-    "CA file without a CA": tls(
-        "client_auth_type: RequireAndVerifyClientCert, client_ca_file: /dev/null", "not a CA certificate in PEM format"
-    ),
-    "alias": WebFile(f"basic_auth_users: {{a: &x {HASH}, b: *x}}", "web.yml:1: aliases are not supported"),
+    "CA file without a CA": tls("client_auth_type: RequireAndVerifyClientCert, client_ca_file: /dev/null", NOT_A_CA),
+    "alias": WebFile(f"basic_auth_users: {{a: &x {HASH}, b: *x}}", f"web.yml:1: {NO_ALIASES}"),
     # What protects the pages, and is empty.
     "no users": WebFile("basic_auth_users: {}", "1: basic_auth_users: must have a value; remove the key to require no"),
     "missing users": WebFile("\nbasic_auth_users:", "web.yml:2: basic_auth_users: must have a value"),
@@ -147,7 +147,7 @@ FILES: Mapping[str, WebFile] = {
     },
     **{
         f"burst of {burst}": WebFile(
-            f"rate_limit: {{interval: 1s, burst: {burst}}}", "burst: must be a whole number from 1", promtool=None
+            f"rate_limit: {{interval: 1s, burst: {burst}}}", f"burst: {NOT_A_COUNT}", promtool=None
         )
         for burst in ("0", "-1")
     },

@@ -17,6 +17,7 @@ from tests.support.agents import RecordedAgent, refusing
 from tests.support.exporter import running
 from tests.support.namespaces import require_unshare
 from tests.support.real_tools import require_tool
+from tests.support.sentences import AGENT_IS_LIVE
 from tests.support.waiting import eventually
 from tools.pythons import SUPPORTED, find_python
 
@@ -24,7 +25,7 @@ ROOT = Path(__file__).parents[2]
 
 SYSTEM_PYTHON = "/usr/bin/python3"
 
-IS_LIVE = re.compile(r"OK \S+ live: The agent is responding\.\n")
+IS_LIVE = re.compile(rf"OK \S+ live: {re.escape(AGENT_IS_LIVE)}\n")
 
 COPY_OF_THE_SYSTEM = """
 mount -t tmpfs tmpfs "$0" && cd "$0" && mkdir upper work root

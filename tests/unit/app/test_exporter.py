@@ -16,6 +16,7 @@ from nomad_exporter.server.systemd import READY
 from nomad_exporter.web.site import ReloadError
 from tests.support.answers import AGENT
 from tests.support.schedules import recorded_log
+from tests.support.sentences import RELOAD_FAILED_IN_LOG
 from tests.support.settings import settings
 from tests.support.waiting import eventually
 
@@ -65,7 +66,7 @@ def test_failed_reload_by_signal_is_one_log_line(error: Exception, records: list
     eventually(lambda: records)
 
     (record,) = records
-    assert (record.levelname, record.getMessage()) == ("ERROR", "reload failed, keeping the current configuration")
+    assert (record.levelname, record.getMessage()) == ("ERROR", RELOAD_FAILED_IN_LOG)
     assert {key: str(value) for key, value in vars(record)["fields"].items()} == {"error": str(error)}
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from tests.support.answers import REFUSED
 from tests.support.recordings import Recorded, Situation, situation
+from tests.support.sentences import SLOW_LEADER
 from tests.support.simulated_exporter import SimulatedExporter
 
 pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
@@ -109,7 +110,7 @@ def test_bridge_reports_an_unresponsive_leader(exporter: SimulatedExporter) -> N
     exporter.situations["a1"] = Situation("unresponsive leader", {**HEALTHY_SERVER.answers, PLAIN_PATH: no_response})
     exporter.run(HEALTH_INTERVAL + TIMEOUT)
 
-    assert probe(exporter, "/health") == (500, {"server": failed("leader did not respond within 4s")})
+    assert probe(exporter, "/health") == (500, {"server": failed(f"{SLOW_LEADER} 4s")})
     assert probe(exporter, "/health?stale") == (200, {"server": OK})
 
 

@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nomad_exporter.base import durations
+from tests.support.sentences import error_text
 
 
 @pytest.mark.parametrize(
@@ -107,7 +108,7 @@ def test_similar_text_is_parsed_or_rejected(text: str) -> None:
     except ValueError as error:
         result = str(error)
 
-    assert isinstance(result, float) or result == "must be a duration such as 15s, 500ms or 1m30s"
+    assert isinstance(result, float) or result == error_text(durations.seconds, "soon")
 
 
 @pytest.mark.parametrize(

@@ -33,7 +33,7 @@ from tests.support.fleets import (
     self_answer,
 )
 
-UNRESOLVED = Failure(FailureReason.DNS, "cannot resolve host name")
+UNRESOLVED = Failure(FailureReason.DNS, "any detail")
 
 HEALTHY = cluster(3)
 DEGRADED = {**cluster(5), "s5": dead(cluster(5)["s5"])}

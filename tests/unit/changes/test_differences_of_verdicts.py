@@ -21,6 +21,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.fleets import AT, THRESHOLDS, after_poll, client, cluster, dead, leaderless, without
+from tests.support.sentences import unhealthy_server
 
 SERVER = cluster(1)["s1"]
 LIVE, READY = Question.LIVE, Question.READY
@@ -58,7 +59,7 @@ def test_change_has_level_message_and_fields() -> None:
         "event": "not_ready",
         "reason": "no_leader",
         "agent": "s1",
-        "message": "The server's health check fails: no leader.",
+        "message": unhealthy_server("no leader"),
     }
 
 

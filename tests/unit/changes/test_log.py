@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.agents.events import EVENTS, Change, Event
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.fleet_state import FleetState, next_state
@@ -88,7 +88,7 @@ def test_log_lines_about_an_agent_are_limited(log: ChangeLog, fleet: Fleet, reco
     fleet.now += WINDOW_SECONDS
     log.check()
 
-    assert messages(records)[MAX_LINES:] == ["further changes omitted"]
+    assert messages(records)[MAX_LINES:] == [EVENTS[Event.TRUNCATED].message]
     assert fields(records[-1]) == {
         "event": "truncated",
         "of": "member_appeared",

@@ -19,6 +19,7 @@ from tests.support.answers import AGENT
 from tests.support.pages import NOW
 from tests.support.region_jobs import deploying, given_up, read, service
 from tests.support.schedules import recorded_log
+from tests.support.sentences import GIVEN_UP
 
 
 class Region:
@@ -64,7 +65,7 @@ def test_job_that_goes_down_is_an_error(region: Region) -> None:
         ("nomad_namespace", "shop"),
         ("nomad_job", "payments"),
         ("reason", "given_up"),
-        ("message", "0 of 2 running; Nomad has given up"),
+        ("message", f"0 of 2 running; {GIVEN_UP}"),
         ("nomad_cluster", "default"),
         ("nomad_region", "global"),
     ]

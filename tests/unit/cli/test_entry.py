@@ -18,12 +18,22 @@ from nomad_exporter import __version__
 from nomad_exporter.cli.entry import COMMANDS, command
 from nomad_exporter.cli.options import help_text
 from nomad_exporter.cli.process import LIBRARY_VARIABLES
+from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.server.listen import Listen, listen
 from tests.support.exporter import environment, run, running
+from tests.support.sentences import (
+    HAS_PLACEHOLDER,
+    INTERNAL_ERROR,
+    NOT_A_DURATION,
+    NOT_A_LISTEN_ADDRESS,
+    NOT_A_NAME,
+    error_text,
+    not_one_of,
+)
 
 LoadArguments = Callable[..., Config]
 
@@ -284,18 +294,17 @@ def test_variable_holds_several_listen_addresses(load: LoadArguments, monkeypatc
     [
         pytest.param(
             ["--poll.interval", "soon"],
-            "--poll.interval must be a duration such as 15s, 500ms or 1m30s (got 'soon')",
+            f"--poll.interval {NOT_A_DURATION} (got 'soon')",
             id="duration",
         ),
         pytest.param(
             ["--log.level", "loud"],
-            "--log.level must be one of debug, info, warn, error (got 'loud')",
+            f"--log.level {not_one_of('debug', 'info', 'warn', 'error')} (got 'loud')",
             id="choice",
         ),
         pytest.param(
             ["--web.listen-address", ":1", "--web.listen-address", "here"],
-            "--web.listen-address must be an address such as :9441, 127.0.0.1:9441, [::1]:9441 or unix:/path "
-            "(got 'here')",
+            f"--web.listen-address {NOT_A_LISTEN_ADDRESS} (got 'here')",
             id="the-second-of-two",
         ),
     ],
@@ -307,9 +316,9 @@ def test_error_names_flag_and_valid_values(arguments: list[str], line: str) -> N
 @pytest.mark.parametrize(
     ("name", "value", "problem"),
     [
-        ("NOMAD_EXPORTER_POLL_INTERVAL", "soon", "must be a duration such as 15s, 500ms or 1m30s"),
+        ("NOMAD_EXPORTER_POLL_INTERVAL", "soon", NOT_A_DURATION),
         ("NOMAD_SKIP_VERIFY", "perhaps", "must be true or false"),
-        ("NOMAD_EXPORTER_NOMAD_CLUSTER", "a\nb", "must be one printable line of at most 200 characters"),
+        ("NOMAD_EXPORTER_NOMAD_CLUSTER", "a\nb", NOT_A_NAME),
     ],
 )
 def test_error_names_variable(name: str, value: str, problem: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -323,7 +332,7 @@ def test_error_names_variable(name: str, value: str, problem: str, monkeypatch: 
     [
         ("NOMAD_TOKEN", "hidden-1\nhidden-2", "must be one line of printable ASCII"),
         ("NOMAD_TOKEN", "${hidden-1}", "must not contain a variable or template"),
-        ("NOMAD_HTTP_AUTH", "user:$(hidden_1)", "must not contain a variable or template"),
+        ("NOMAD_HTTP_AUTH", "user:$(hidden_1)", HAS_PLACEHOLDER),
     ],
 )
 def test_invalid_secret_names_its_variable_only(
@@ -340,7 +349,7 @@ def test_invalid_secret_names_its_variable_only(
 
 @pytest.mark.parametrize("flag", ["--nomad.address", "--nomad.cluster", "--poll.timeout", "--web.listen-address"])
 def test_variable_in_flag_is_refused(flag: str) -> None:
-    assert error_of(flag, "${HOST}").startswith(f"{flag} must not contain a variable or template")
+    assert error_of(flag, "${HOST}").startswith(f"{flag} {HAS_PLACEHOLDER}")
 
 
 def test_error_does_not_quote_address(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -348,7 +357,7 @@ def test_error_does_not_quote_address(monkeypatch: pytest.MonkeyPatch) -> None:
 
     line = error_of()
 
-    assert line == "NOMAD_ADDR must have a port from 1 to 65535"
+    assert line == f"NOMAD_ADDR {error_text(parsers.agent_url, 'http://nomad:0')}"
 
 
 @pytest.mark.parametrize(
@@ -728,7 +737,7 @@ def test_internal_error_is_one_line(patched: str, arguments: list[str], code: in
     )
 
     assert (ended.returncode, ended.stdout) == (code, "")
-    assert only_line(ended.stderr).startswith("nomad-exporter: internal error, please report it: KeyError in ")
+    assert only_line(ended.stderr).startswith(f"nomad-exporter: {INTERNAL_ERROR}: KeyError in ")
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ import pytest
 
 from nomad_exporter.cli.errors import print_error
 from nomad_exporter.config.errors import ConfigError, DocumentError
+from tests.support.sentences import INTERNAL_ERROR
 
 
 @pytest.mark.parametrize(
@@ -33,7 +34,5 @@ def test_internal_error_has_its_location_and_no_message(capsys: pytest.CaptureFi
 
     out, err = capsys.readouterr()
     assert out == ""
-    assert err.startswith(
-        "nomad-exporter: internal error, please report it: RuntimeError in tests/unit/cli/test_errors.py:"
-    )
+    assert err.startswith(f"nomad-exporter: {INTERNAL_ERROR}: RuntimeError in tests/unit/cli/test_errors.py:")
     assert "hidden-1" not in err

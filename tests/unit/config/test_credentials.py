@@ -12,6 +12,7 @@ from nomad_exporter.config import file
 from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Tls
+from tests.support.sentences import ENCRYPTED_KEY, NOT_A_CA, OTHER_KEY
 
 HTTP = Address("http", "nomad.example.org", 4646)
 HTTPS = Address("https", "nomad.example.org", 4646)
@@ -60,7 +61,7 @@ def test_error_names_invalid_ca_file_without_quoting_it(tmp_path: Path) -> None:
     ca = tmp_path / "ca.pem"
     ca.write_text("hidden\n")
 
-    with pytest.raises(ConfigError, match=rf"^--nomad\.ca-file {ca}: not a CA certificate in PEM format$"):
+    with pytest.raises(ConfigError, match=rf"^--nomad\.ca-file {ca}: {NOT_A_CA}$"):
         check_credentials(https_agent(ca_file=ca))
 
 
@@ -68,7 +69,7 @@ def test_key_of_another_certificate_is_refused(files: dict[str, Any], authority:
     other = tmp_path / "other.pem"
     authority.issue_cert("other").private_key_pem.write_to_path(other)
 
-    with pytest.raises(ConfigError, match=rf"^--nomad\.cert-file .*: does not belong to the key {other.name}$"):
+    with pytest.raises(ConfigError, match=rf"^--nomad\.cert-file .*: {OTHER_KEY} {other.name}$"):
         check_credentials(https_agent(**{**files, "key_file": other}))
 
 
@@ -76,7 +77,7 @@ def test_error_names_setting_of_unusable_key(files: dict[str, Any], tmp_path: Pa
     key = tmp_path / "key.pem"
     key.write_text("-----BEGIN ENCRYPTED PRIVATE KEY-----\n")
 
-    with pytest.raises(ConfigError, match=rf"^--nomad\.key-file {key}: key is encrypted; remove its passphrase "):
+    with pytest.raises(ConfigError, match=rf"^--nomad\.key-file {key}: {ENCRYPTED_KEY} "):
         check_credentials(https_agent(**{**files, "key_file": key}))
 
 

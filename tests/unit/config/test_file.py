@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,18 @@ from nomad_exporter.nomad.agent import Address, Agent, Secret, Tls
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.listen import Listen
 from nomad_exporter.verdicts.thresholds import Thresholds
+from tests.support.sentences import (
+    HAS_PLACEHOLDER,
+    NO_ADDRESS,
+    NOT_A_COUNT,
+    NOT_A_DURATION,
+    NOT_A_LIST,
+    NOT_A_LISTEN_ADDRESS,
+    NOT_A_NAME,
+    NOT_A_PATH,
+    NOT_A_SINGLE_VALUE,
+    not_one_of,
+)
 from tests.support.settings import DEFAULTS
 
 DEFAULT_AGENT = (Address("http", "default-agent", 4646), None)
@@ -332,7 +345,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             ONE + "verdict: {failure_threshold: 0}",
-            "fleet.yml:2: verdict.failure_threshold: must be a whole number from 1 to 999999999 (got '0')",
+            f"fleet.yml:2: verdict.failure_threshold: {NOT_A_COUNT} (got '0')",
             id="a count of zero",
         ),
         pytest.param(
@@ -361,9 +374,9 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(ONE + "agents: []", "fleet.yml:2: agents: duplicate key", id="two lists of agents"),
         pytest.param("agents: []", "fleet.yml:1: agents: must list at least one agent", id="no agents"),
-        pytest.param("agents:", "fleet.yml:1: agents: must be a list", id="a missing list"),
+        pytest.param("agents:", f"fleet.yml:1: agents: {NOT_A_LIST}", id="a missing list"),
         pytest.param("agents: [s1]", "fleet.yml:1: agents[0]: must be a mapping of keys to values", id="a name alone"),
-        pytest.param("agents:\n- {name: s1}", "fleet.yml:2: agents[0]: must have an address", id="no address"),
+        pytest.param("agents:\n- {name: s1}", f"fleet.yml:2: agents[0]: {NO_ADDRESS}", id="no address"),
         pytest.param("defaults: {}", "fleet.yml:1: defaults: has no effect without agents", id="defaults alone"),
         pytest.param(
             "agents:\n- {name: s1, address: http://a}\n- address: http://b\n  name: s1",
@@ -407,11 +420,11 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             ONE + "poll: {interval: 15}",
-            "fleet.yml:2: poll.interval: must be a duration such as 15s, 500ms or 1m30s (got '15')",
+            f"fleet.yml:2: poll.interval: {NOT_A_DURATION} (got '15')",
             id="a bare number",
         ),
         pytest.param(
-            ONE + "web: {listen_address: {port: 1}}", "fleet.yml:2: web.listen_address: must be a list", id="a mapping"
+            ONE + "web: {listen_address: {port: 1}}", f"fleet.yml:2: web.listen_address: {NOT_A_LIST}", id="a mapping"
         ),
         pytest.param(
             ONE + "web: {listen_address: []}",
@@ -420,8 +433,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             ONE + "web:\n  listen_address:\n  - :1\n  - nowhere",
-            "fleet.yml:5: web.listen_address[1]: "
-            "must be an address such as :9441, 127.0.0.1:9441, [::1]:9441 or unix:/path (got 'nowhere')",
+            f"fleet.yml:5: web.listen_address[1]: {NOT_A_LISTEN_ADDRESS} (got 'nowhere')",
             id="a wrong one of two addresses",
         ),
         pytest.param(
@@ -436,7 +448,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             ONE + "log: {level: warning}",
-            "fleet.yml:2: log.level: must be one of debug, info, warn, error (got 'warning')",
+            f"fleet.yml:2: log.level: {not_one_of('debug', 'info', 'warn', 'error')} (got 'warning')",
             id="an unknown level",
         ),
         pytest.param(
@@ -447,32 +459,32 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         ),
         pytest.param(
             "agents: [{address: http://a, token_file: }]",
-            "fleet.yml:1: agents[0].token_file: must be the path of a file or directory",
+            f"fleet.yml:1: agents[0].token_file: {NOT_A_PATH}",
             id="an empty path",
         ),
         pytest.param(
             "agents: [{address: http://a, name: [s1]}]",
-            "fleet.yml:1: agents[0].name: must be a single value",
+            f"fleet.yml:1: agents[0].name: {NOT_A_SINGLE_VALUE}",
             id="a list for a name",
         ),
         pytest.param(
             "agents:\n- address: http://a\n  role: leader",
-            "fleet.yml:3: agents[0].role: must be one of server, client, both (got 'leader')",
+            f"fleet.yml:3: agents[0].role: {not_one_of('server', 'client', 'both')} (got 'leader')",
             id="an unknown role",
         ),
         pytest.param(
             "agents: [{address: http://a, role: [server, client]}]",
-            "fleet.yml:1: agents[0].role: must be a single value",
+            f"fleet.yml:1: agents[0].role: {NOT_A_SINGLE_VALUE}",
             id="a list of roles",
         ),
         pytest.param(
             "defaults: {role: }\nagents: [{address: http://a}]",
-            "fleet.yml:1: defaults.role: must be one of server, client, both (got '')",
+            f"fleet.yml:1: defaults.role: {not_one_of('server', 'client', 'both')} (got '')",
             id="a missing role, in the defaults",
         ),
         pytest.param(
             "agents: [{address: http://a, region: {name: global}}]",
-            "fleet.yml:1: agents[0].region: must be a single value",
+            f"fleet.yml:1: agents[0].region: {NOT_A_SINGLE_VALUE}",
             id="a mapping for a region",
         ),
         pytest.param(
@@ -488,9 +500,7 @@ def test_error_is_one_line_with_file_line_and_key(error_of: ErrorOf, text: str, 
 
 @pytest.mark.parametrize("key", ["token_file", "ca_file", "ca_path", "cert_file", "key_file"])
 def test_empty_path_is_refused(error_of: ErrorOf, key: str) -> None:
-    assert error_of(f"agents: [{{address: https://a, {key}: ''}}]").endswith(
-        f"{key}: must be the path of a file or directory"
-    )
+    assert error_of(f"agents: [{{address: https://a, {key}: ''}}]").endswith(f"{key}: {NOT_A_PATH}")
 
 
 @pytest.mark.parametrize("key", ["name", "address"])
@@ -578,12 +588,12 @@ def test_error_in_flag_names_flag(load: LoadText) -> None:
 def test_unprintable_label_value_is_refused(error_of: ErrorOf, keys: str) -> None:
     error = error_of(f'agents: [{{address: "http://nomad:4646", {keys}}}]')
 
-    assert "must be one printable line" in error
+    assert NOT_A_NAME in error
 
 
 @pytest.mark.parametrize("key", ["name", "address", "cluster", "token_file", "server_name", "region", "role"])
 def test_variable_in_value_is_refused(load: LoadText, key: str) -> None:
-    with pytest.raises(DocumentError, match=rf"agents\[0\]\.{key}: must not contain a variable or template"):
+    with pytest.raises(DocumentError, match=rf"agents\[0\]\.{key}: {re.escape(HAS_PLACEHOLDER)}"):
         load(f"agents: [{{{key}: 'a${{X}}', {'name' if key == 'address' else 'address'}: 'http://a:4646'}}]")
 
 
@@ -597,7 +607,7 @@ def test_variable_in_token_is_refused_without_quoting_it(load: LoadText) -> None
 
 @pytest.mark.parametrize("label", ["rack: '${RACK}'", "rack: '{{ rack }}'"])
 def test_variable_in_label_is_refused(load: LoadText, label: str) -> None:
-    with pytest.raises(DocumentError, match=r"labels\.rack: must not contain a variable or template"):
+    with pytest.raises(DocumentError, match=rf"labels\.rack: {re.escape(HAS_PLACEHOLDER)}"):
         load(f"agents: [{{address: 'http://a:4646', labels: {{{label}}}}}]")
 
 

@@ -11,6 +11,7 @@ import pytest
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
+from tests.support.sentences import ignored_beside_agents
 
 Load = Callable[..., Config]
 
@@ -68,7 +69,7 @@ def test_cluster_variable_is_ignored_with_warning_beside_listed_agents(load: Loa
     config = load(ONE_AGENT, variables={"cluster": "east"})
 
     assert clusters(config) == ["default"]
-    assert config.warnings == ("NOMAD_EXPORTER_NOMAD_CLUSTER is ignored: the configuration file lists agents",)
+    assert config.warnings == (ignored_beside_agents("NOMAD_EXPORTER_NOMAD_CLUSTER"),)
 
 
 # Precedence.

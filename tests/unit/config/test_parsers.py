@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from nomad_exporter.config import parsers
 from nomad_exporter.nomad.agent import Address, Secret
 from nomad_exporter.server.listen import Listen
+from tests.support.sentences import NOT_A_COUNT, NOT_A_PATH
 
 
 @pytest.mark.parametrize(
@@ -21,13 +23,13 @@ def test_duration_has_go_syntax(text: str, seconds: float) -> None:
 
 @pytest.mark.parametrize("text", ["15", "s", "", " 15s", "15 s", "15d", "1h-1m", "half an hour"])
 def test_invalid_duration_is_refused_with_example(text: str) -> None:
-    with pytest.raises(ValueError, match=r"^must be a duration such as 15s, "):
+    with pytest.raises(ValueError, match=r"^must be a duration such as 15s, 500ms or 1m30s$"):
         parsers.duration(text)
 
 
 @pytest.mark.parametrize("text", ["0", "0s", "9ms", "-15s", "24h1ms", "2562047h47m16.854775807s"])
 def test_duration_out_of_range_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="from 10ms to 24h"):
+    with pytest.raises(ValueError, match=r"^must be from 10ms to 24h$"):
         parsers.duration(text)
 
 
@@ -81,7 +83,7 @@ def test_name_is_any_printable_line(text: str) -> None:
     ],
 )
 def test_unprintable_or_long_name_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="one printable line"):
+    with pytest.raises(ValueError, match=r"^must be one printable line of at most 200 characters$"):
         parsers.name(text)
 
 
@@ -229,7 +231,9 @@ def test_listen_address_is_parsed_and_formatted_alike(text: str, address: Listen
     ],
 )
 def test_invalid_listen_address_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match=r"^must be an address such as :9441, "):
+    with pytest.raises(
+        ValueError, match=r"^must be an address such as :9441, 127\.0\.0\.1:9441, \[::1\]:9441 or unix:/path$"
+    ):
         parsers.listen_address(text)
 
 
@@ -239,7 +243,7 @@ def test_unix_listen_address_requires_path() -> None:
 
 
 def test_empty_path_is_refused() -> None:
-    with pytest.raises(ValueError, match="must be the path of a file or directory"):
+    with pytest.raises(ValueError, match=r"^must be the path of a file or directory$"):
         parsers.path("")
 
 
@@ -251,7 +255,7 @@ def test_agent_url_with_special_characters_is_refused(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["a\0b", "a\nb", "\udcff"])
 def test_path_with_control_characters_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="must be the path of a file or directory"):
+    with pytest.raises(ValueError, match=re.escape(NOT_A_PATH)):
         parsers.path(text)
 
 
@@ -262,7 +266,7 @@ def test_count_is_a_whole_number(text: str, number: int) -> None:
 
 @pytest.mark.parametrize("text", ["", "0", "-1", "+1", "1.5", "03", "1e3", " 1", "1\n", "1000000000", "x", "٣"])
 def test_invalid_count_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="must be a whole number from 1 to 999999999"):
+    with pytest.raises(ValueError, match=r"^must be a whole number from 1 to 999999999$"):
         parsers.count(text)
 
 
@@ -296,7 +300,7 @@ def test_limit_may_be_zero(text: str, number: int) -> None:
 
 
 def test_error_about_a_limit_mentions_zero() -> None:
-    with pytest.raises(ValueError, match=r"from 1 to 999999999, or 0 for no limit$"):
+    with pytest.raises(ValueError, match=rf"{re.escape(NOT_A_COUNT)}, or 0 for no limit$"):
         parsers.limit("-1")
 
 

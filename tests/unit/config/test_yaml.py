@@ -12,6 +12,7 @@ import pytest
 from nomad_exporter.config import yaml, yaml_syntax
 from nomad_exporter.config.errors import DocumentError
 from nomad_exporter.config.yaml import MAX_BYTES, Node
+from tests.support.sentences import NO_ALIASES, NOT_A_LIST, NOT_A_SINGLE_VALUE
 
 
 @pytest.fixture(autouse=True, params=["libyaml", "python"])
@@ -73,13 +74,13 @@ def error_of(file: Path, content: bytes) -> str:
         pytest.param(
             b"%x", "fleet.yml:1: unexpected text; the file must be a mapping of keys to values", id="a percent sign"
         ),
-        pytest.param(b"a: 1\nb: *x", "fleet.yml:2: aliases are not supported", id="an undefined alias"),
-        pytest.param(b"a: &x 1\nb: *x", "fleet.yml:2: aliases are not supported", id="an alias"),
+        pytest.param(b"a: 1\nb: *x", f"fleet.yml:2: {NO_ALIASES}", id="an undefined alias"),
+        pytest.param(b"a: &x 1\nb: *x", f"fleet.yml:2: {NO_ALIASES}", id="an alias"),
         pytest.param(
             b"a: *pass&word", "fleet.yml:1: a value that begins with & or * must be in quotes", id="an asterisk"
         ),
-        pytest.param(b"a: &x [*x]", "fleet.yml:1: aliases are not supported", id="a recursive alias"),
-        pytest.param(b"a: &x 1\n*x : 2", "fleet.yml:2: aliases are not supported", id="an alias as a key"),
+        pytest.param(b"a: &x [*x]", f"fleet.yml:1: {NO_ALIASES}", id="a recursive alias"),
+        pytest.param(b"a: &x 1\n*x : 2", f"fleet.yml:2: {NO_ALIASES}", id="an alias as a key"),
         *(
             pytest.param(
                 b"a: 1\nb: " + tagged,
@@ -197,8 +198,8 @@ def test_key_that_is_not_a_scalar_is_unknown(file: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        pytest.param("b: [x]", "b: must be a single value", id="a list"),
-        pytest.param("b: {c: x}", "b: must be a single value", id="a mapping"),
+        pytest.param("b: [x]", f"b: {NOT_A_SINGLE_VALUE}", id="a list"),
+        pytest.param("b: {c: x}", f"b: {NOT_A_SINGLE_VALUE}", id="a mapping"),
     ],
 )
 def test_text_requires_scalar(file: Path, text: str, problem: str) -> None:
@@ -213,7 +214,7 @@ def test_items_require_list(file: Path, text: str) -> None:
     with pytest.raises(DocumentError) as raised:
         parse(file, text).entries()["b"].items()
 
-    assert str(raised.value) == f"{file}:1: b: must be a list"
+    assert str(raised.value) == f"{file}:1: b: {NOT_A_LIST}"
 
 
 def test_key_is_a_readable_path(file: Path) -> None:

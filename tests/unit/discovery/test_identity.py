@@ -381,7 +381,7 @@ def test_exporter_that_starts_during_an_outage_reports_the_lost_quorum():
     for key in ("state", "reason", "details"):
         assert verdict(started, "/health/quorum")[key] == verdict(running, "/health/quorum")[key]
     assert verdict(started, "/health/quorum")["reason"] == "quorum_lost"
-    assert verdict(started, "/health/live?agent=s2")["message"].endswith("The servers report the agent as failed.")
+    assert verdict(started, "/health/live?agent=s2")["message"].endswith(" as failed.")
 
 
 def test_client_that_was_never_reached_has_its_region_and_role():

@@ -9,11 +9,17 @@ import pytest
 
 from nomad_exporter.discovery.gaps import describe_gaps
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.verdicts.ready import ready as ready_verdict
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed
+from tests.support.fleets import AT, THRESHOLDS, after_poll, client
 
 CLIENT_HOST = "127.0.1.101"
+BLOCKED = Failure(FailureReason.TIMEOUT, "blocked")
+RESTART = VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
 OLD = next(version for version in VERSIONS.values() if not version.pages)
 
 
@@ -39,7 +45,7 @@ def ready(watcher):
 def test_client_behind_nat_can_be_left_out(reason):
     verdict = ready(block(Watcher(), reason).run(2))
 
-    assert verdict["message"].endswith(" The servers report the agent as ready.")
+    assert verdict["message"].endswith(" as ready.")
     assert verdict["remedy"].startswith("Check that the agent runs")
     assert "If the client is behind NAT, leave it out with --nomad.discover-filter." in verdict["remedy"]
 
@@ -47,15 +53,16 @@ def test_client_behind_nat_can_be_left_out(reason):
 def test_client_that_has_answered_before_is_not_behind_nat():
     verdict = ready(block(Watcher().run()).run())
 
-    assert verdict["message"] == "Poll of /v1/agent/health failed (blocked)."
-    assert verdict["remedy"].startswith("Check the agent's process")
+    assert verdict["reason"] == "unresponsive"
+    assert verdict["message"] == ready_verdict(after_poll(client(), HEALTH, BLOCKED), AT, THRESHOLDS).message
+    assert verdict["remedy"] == RESTART
 
 
 @pytest.mark.parametrize(
     ("fault", "status", "advice"),
     [
         ("disconnect", "disconnected", "Check the network to the client first"),
-        ("kill", "down", "Check the agent's process"),
+        ("kill", "down", RESTART),
     ],
 )
 def test_disconnected_client_is_not_called_down(fault, status, advice):

@@ -11,6 +11,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.metrics.families import agent_self
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import UNKNOWN_LIMIT
 from nomad_exporter.metrics.render import Rendered, render_agent
@@ -162,10 +163,12 @@ def test_wall_clock_step_does_not_change_ages() -> None:
 
 
 def test_unknown_stat_of_several_agents_is_one_family() -> None:
+    [(header, _)] = agent_self.unknown(AgentSelf(frozenset(), unknown={"raft.new": "1"}), {})
+
     assert matching(
         page_lines(store_with(a=[own(new="1")], b=[own()], c=[own(new="2")])), ".*nomad_agent_raft_new"
     ) == [
-        "# HELP nomad_agent_raft_new Stat unknown to this exporter. (self: stats.raft.new)",
+        f"# HELP nomad_agent_raft_new {header.help}",
         "# TYPE nomad_agent_raft_new gauge",
         'nomad_agent_raft_new{agent="a",nomad_cluster="default"} 1',
         'nomad_agent_raft_new{agent="c",nomad_cluster="default"} 2',

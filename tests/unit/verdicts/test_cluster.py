@@ -266,6 +266,10 @@ def test_cluster_can_lose_any_voter_only_with_tolerance(fleet: Fleet, reason: Ve
     assert cluster_verdict(state(fleet)).reason is reason
 
 
+def test_message_of_a_healthy_cluster_counts_its_voters() -> None:
+    assert cluster_verdict(state(cluster(3))).message == "Any one voter can be lost: 3 of 3 voters healthy, 2 needed."
+
+
 def test_cluster_is_starting_until_every_agent_was_polled() -> None:
     found = state({**cluster(2), "s3": Snapshot(agent("s3"))})
 

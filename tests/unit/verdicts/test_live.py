@@ -18,6 +18,7 @@ from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import GATEWAY, REFUSED, agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, cut_off, leaderless, reading
+from tests.support.sentences import AGENT_IS_LIVE
 
 HEALTHY = cluster(1)["s1"]
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
@@ -126,10 +127,10 @@ def test_other_failures_never_make_agent_not_live(reason: FailureReason) -> None
 def test_inconclusive_poll_is_not_reported_as_response(reason: FailureReason) -> None:
     expected = f"The last poll was inconclusive ({reason}: any detail); the agent counts as live."
     assert after(failing(reason)).message == expected
-    assert after(failing(reason, has_partial_response=True)).message == "The agent is responding."
+    assert after(failing(reason, has_partial_response=True)).message == AGENT_IS_LIVE
 
 
-PAGE = Failure(FailureReason.DECODE, "response is not the expected JSON")
+PAGE = Failure(FailureReason.DECODE, "any detail")
 NOT_FOUND = Failure(FailureReason.STATUS, "HTTP 404", status=404, has_foreign_body=True)
 ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
@@ -146,19 +147,19 @@ def test_nomad_without_health_endpoint_is_responding() -> None:
     old = Snapshot(agent("s1")).after(reading(HEALTH, NOT_FOUND))
 
     assert of(old).message.startswith(ANOTHER)
-    assert of(old, reading(SELF, HEALTHY[SELF].answer)).message == "The agent is responding."
+    assert of(old, reading(SELF, HEALTHY[SELF].answer)).message == AGENT_IS_LIVE
     assert of(old, reading(SELF, NOT_FOUND)).message.startswith(ANOTHER)
 
 
 def test_only_nomad_responds_on_its_socket() -> None:
     local = Snapshot(replace(agent("s1"), address=Address("unix", path="/secrets/api.sock")))
 
-    assert of(local, reading(HEALTH, NOT_FOUND)).message == "The agent is responding."
+    assert of(local, reading(HEALTH, NOT_FOUND)).message == AGENT_IS_LIVE
 
 
 @pytest.mark.parametrize("reason", [FailureReason.UNAUTHORIZED, FailureReason.STATUS])
 def test_http_error_of_nomad_is_a_response(reason: FailureReason) -> None:
-    assert after(failing(reason)).message == "The agent is responding."
+    assert after(failing(reason)).message == AGENT_IS_LIVE
 
 
 @pytest.mark.parametrize("reason", [FailureReason.TLS, FailureReason.CERTIFICATE_EXPIRED])

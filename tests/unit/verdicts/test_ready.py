@@ -37,6 +37,7 @@ from tests.support.fleets import (
     shared,
     without,
 )
+from tests.support.sentences import CLIENT_IS_READY
 
 SERVER = cluster(3)["s2"]
 CLIENT = client()
@@ -94,7 +95,7 @@ def test_agent_is_starting_until_health_and_self_are_polled(source: Source[Any])
         (TIMED_OUT, VerdictReason.UNRESPONSIVE),
         (replace(TIMED_OUT, has_partial_response=True), VerdictReason.POLL_ERROR),
         (Failure(FailureReason.CERTIFICATE_EXPIRED, "expired"), VerdictReason.POLL_ERROR),
-        (Failure(FailureReason.DECODE, "not the expected JSON"), VerdictReason.POLL_ERROR),
+        (Failure(FailureReason.DECODE, "any detail"), VerdictReason.POLL_ERROR),
         (Failure(FailureReason.STATUS, "HTTP 429", status=429), VerdictReason.POLL_ERROR),
         (Failure(FailureReason.GATEWAY, "HTTP 502, not from Nomad", status=502), VerdictReason.POLL_ERROR),
     ],
@@ -313,7 +314,7 @@ def test_agent_that_was_silent_for_long_may_have_restarted() -> None:
     )
 
 
-UNRESOLVED = Failure(FailureReason.DNS, "cannot resolve host name")
+UNRESOLVED = Failure(FailureReason.DNS, "any detail")
 
 
 @pytest.mark.parametrize(("later", "reason"), [(44.0, VerdictReason.OK), (44.1, VerdictReason.POLL_ERROR)])
@@ -519,5 +520,5 @@ def test_server_that_became_client_is_evaluated_as_client() -> None:
     converted = after_poll(SERVER, HEALTH, health({Role.CLIENT: HEALTHY}))
     converted = after_poll(converted, SELF, CLIENT[SELF].answer)
 
-    assert verdict_on(converted) == Verdict(Question.READY, VerdictReason.OK, "The client is ready.")
+    assert verdict_on(converted) == Verdict(Question.READY, VerdictReason.OK, CLIENT_IS_READY)
     assert isinstance(converted[SELF].answer, AgentSelf)

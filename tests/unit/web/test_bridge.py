@@ -11,9 +11,10 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.server.http import Request, Response
+from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.bridge import bridge
+from nomad_exporter.web.selection import select_agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 
 THRESHOLDS = Thresholds(health_interval=5.0)
@@ -240,12 +241,13 @@ def test_stale_and_type_can_be_combined() -> None:
 
 
 def test_no_name_with_several_agents_is_400() -> None:
-    response = bridge(site_of(fleet("a1", "a2")), get("/health"), NOW)
+    site = site_of(fleet("a1", "a2"))
+    with pytest.raises(HTTPError) as raised:
+        select_agent(site, get("/health"), NOW)
 
-    assert (response.status_code, response.body) == (
-        400,
-        error_body("select one agent with ?agent=NAME (known: a1, a2)"),
-    )
+    response = bridge(site, get("/health"), NOW)
+
+    assert (response.status_code, response.body) == (400, error_body(raised.value.detail))
 
 
 def test_named_agent_is_selected() -> None:

@@ -22,6 +22,7 @@ from nomad_exporter.web.health import MAX_FAILING
 from tests.support.answers import agent
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead, leaderless
 from tests.support.pages import get, handle, site_of
+from tests.support.sentences import CAN_LOSE_A_VOTER
 
 every_question = pytest.mark.parametrize("question", Question)
 
@@ -251,7 +252,7 @@ def test_quorum_of_several_agents_is_about_their_cluster() -> None:
         "nomad_region": "unknown",
         "state": "ok",
         "reason": "ok",
-        "message": "Any one voter can be lost: 3 of 3 voters healthy, 2 needed.",
+        "message": CAN_LOSE_A_VOTER,
         "remedy": VERDICT_REASONS[VerdictReason.OK].remedy,
         "details": report("/health/quorum?agent=s1", HEALTHY.values())["details"],
     }

@@ -13,6 +13,7 @@ from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of, service, site_with_jobs
 from tests.support.pages import NOW, ask, fleet, get, handle, site_of
+from tests.support.sentences import GIVEN_UP
 
 REGIONS = (region_of(service("web"), PAYMENTS), region_of(service("web"), name="lab/west", age=9.5))
 
@@ -33,7 +34,7 @@ def test_broken_job_is_503_with_its_facts_and_the_age() -> None:
         "nomad_namespace": "shop",
         "nomad_job": "payments",
         "reason": "given_up",
-        "message": "shop/payments: 0 of 2 running; Nomad has given up.",
+        "message": f"shop/payments: 0 of 2 running; {GIVEN_UP}.",
         "remedy": failing["remedy"],
         "details": {
             "kind": "service",

@@ -12,6 +12,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.regions.jobs.model import Jobs, Obstacle
 from nomad_exporter.regions.jobs.source import JOBS, OBSTACLES
+from nomad_exporter.verdicts.jobs.region import SWITCHED_OFF
 from tests.support.pages import NOW, failed, recorded, site_of
 from tests.support.regions import ANY_SERVER, region_store
 
@@ -69,4 +70,4 @@ def test_missing_capability_is_named_whether_or_not_it_is_a_failure(site):
 def test_cluster_without_a_known_server_and_without_jobs_is_not_left_out(site):
     site.store.replace([SERVER, Agent("c1", Address("http", "10.0.1.1", 4646), cluster="lab")])
     _, lab = replace(site, are_jobs_switched_off=True).jobs(NOW)
-    assert (lab.region, lab.known.cause) == (RegionKey("lab", "unknown"), "they are switched off")
+    assert (lab.region, lab.known.cause) == (RegionKey("lab", "unknown"), SWITCHED_OFF.cause)

@@ -28,6 +28,7 @@ from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from nomad_exporter.web.site import ReloadError, Site
 from tests.support.pages import NOW, fleet, get, handle, recorded, site_of, store_of
+from tests.support.sentences import RELOAD_FAILED_IN_RESPONSE
 
 PATHS = sorted(route.path for route in ROUTES if "GET" in route.methods)
 PROBES = [route.path for route in PROBE_ROUTES]
@@ -213,9 +214,7 @@ def test_web_pages_cannot_reload(headers: dict[str, str]) -> None:
 def test_failed_reload_is_500_without_the_error() -> None:
     site, _ = site_with_reload("fleet.yml:3: agents[0].adress: unknown key")
 
-    assert handle(site, Request("POST", "/-/reload"), NOW) == text(
-        500, "reload failed, configuration unchanged; see the log"
-    )
+    assert handle(site, Request("POST", "/-/reload"), NOW) == text(500, RELOAD_FAILED_IN_RESPONSE)
 
 
 def test_reload_that_takes_long_is_503(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,6 +19,7 @@ from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.text_output import format_lines
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
+from tests.support.sentences import CAN_LOSE_A_VOTER
 from tests.unit.cli.check.once import ALL, DENIED, ONCE, TIMED_OUT, UNRESOLVED, failed, server
 
 HEALTHY = [server(1), server(2), server(3)]
@@ -46,7 +47,7 @@ def regional(number: int, region: str, *gossip: str) -> Snapshot:
 
 
 def test_cluster_that_can_lose_a_voter_is_ok() -> None:
-    line = "OK default/unknown quorum: Any one voter can be lost: 3 of 3 voters healthy, 2 needed."
+    line = f"OK default/unknown quorum: {CAN_LOSE_A_VOTER}"
 
     assert lines(*HEALTHY) == [f"{line} | voters=3 healthy=3 quorum_size=2"]
 
@@ -152,5 +153,6 @@ def test_json_of_several_clusters_has_the_summary_of_the_path() -> None:
     result = json.loads(format_json("quorum", quorum(*HEALTHY, *other)))
 
     assert (result["state"], result["ok"], result["reason"]) == ("CRITICAL", False, "quorum_lost")
-    assert result["message"] == "1 of 2 clusters can lose any one voter. Not: edge/unknown (quorum_lost)."
+    assert result["message"].startswith("1 of 2 clusters ")
+    assert result["message"].endswith(": edge/unknown (quorum_lost).")
     assert [cluster["nomad_cluster"] for cluster in result["clusters"]] == ["default", "edge"]

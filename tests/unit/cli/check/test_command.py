@@ -14,12 +14,14 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.budget import polling_seconds
 from nomad_exporter.cli.check.command import UNKNOWN, command
+from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
 from nomad_exporter.verdicts.report import CheckState
 from tests.support.answers import REFUSED, FakeClock
 from tests.support.fleets import AT, reading
+from tests.support.sentences import INTERNAL_ERROR, NOT_A_DURATION, error_text, ignored_beside_agents
 
 
 @dataclass(frozen=True)
@@ -156,10 +158,10 @@ def test_timeout_defaults_to_poll_timeout(
 
 @pytest.mark.parametrize(
     ("text", "problem"),
-    [("soon", "a duration such as 15s, 500ms or 1m30s"), ("0s", "from 10ms to 24h"), ("61s", "at most 1m")],
+    [("soon", NOT_A_DURATION), ("0s", error_text(parsers.duration, "0s")), ("61s", "must be at most 1m")],
 )
 def test_invalid_timeout_is_refused(text: str, problem: str, error_of: Callable[..., str]) -> None:
-    assert error_of("--timeout", text) == f"--timeout must be {problem} (got '{text}')"
+    assert error_of("--timeout", text) == f"--timeout {problem} (got '{text}')"
 
 
 def test_wait_repeats_the_check_until_its_time_is_up(polled: list[Polled], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -245,9 +247,7 @@ def test_every_error_is_unknown(error_of: Callable[..., str], monkeypatch: pytes
     assert error_of("sleepy").startswith("Invalid value for ")
     assert error_of("--config.file", "/no/such/file") == "--config.file /no/such/file: No such file or directory"
     monkeypatch.setattr("nomad_exporter.cli.check.command.load_config", lambda *_: 1 / 0)
-    assert error_of().startswith(
-        "internal error, please report it: ZeroDivisionError in tests/unit/cli/check/test_command.py:"
-    )
+    assert error_of().startswith(f"{INTERNAL_ERROR}: ZeroDivisionError in tests/unit/cli/check/test_command.py:")
 
 
 def test_exit_code_of_an_error_is_that_of_unknown() -> None:
@@ -291,7 +291,7 @@ def test_ignored_setting_is_reported_on_stderr(
     check("--config.file", fleet, "--nomad.address", "http://other:4646")
 
     output = capsys.readouterr()
-    assert output.err == "nomad-exporter: --nomad.address is ignored: the configuration file lists agents\n"
+    assert output.err == f"nomad-exporter: {ignored_beside_agents('--nomad.address')}\n"
     assert [line.split()[1] for line in output.out.splitlines()] == ["s1", "s2", "c1", "for"]
 
 

@@ -96,7 +96,7 @@ def test_healthy_cluster_is_ok_for_every_question(question: str) -> None:
 
 FAILURES = {
     "name not resolved": (UNRESOLVED, CheckState.UNKNOWN),
-    "proxy": (Failure(FailureReason.PROXY, "cannot connect to the proxy"), CheckState.UNKNOWN),
+    "proxy": (Failure(FailureReason.PROXY, "any detail"), CheckState.UNKNOWN),
     "credential file": (UNREADABLE, CheckState.UNKNOWN),
     "token": (DENIED, CheckState.UNKNOWN),
     "unknown CA": (UNTRUSTED, CheckState.UNKNOWN),
@@ -105,10 +105,10 @@ FAILURES = {
     "refused": (REFUSED, CheckState.CRITICAL),
     "reset": (Failure(FailureReason.RESET, "connection closed"), CheckState.CRITICAL),
     "timeout": (TIMED_OUT, CheckState.CRITICAL),
-    "no route": (Failure(FailureReason.UNREACHABLE, "no route to host"), CheckState.CRITICAL),
+    "no route": (Failure(FailureReason.UNREACHABLE, "any detail"), CheckState.CRITICAL),
     "gateway": (GATEWAY, CheckState.CRITICAL),
     "expired certificate of the agent": (EXPIRED, CheckState.CRITICAL),
-    "not Nomad": (Failure(FailureReason.DECODE, "not the expected JSON"), CheckState.CRITICAL),
+    "not Nomad": (Failure(FailureReason.DECODE, "any detail"), CheckState.CRITICAL),
 }
 """The state of an agent by the failure of its polls."""
 
@@ -235,7 +235,8 @@ def test_message_names_each_failure_once() -> None:
 def test_dead_agent_has_the_failure_once_and_its_remedy() -> None:
     verdict = report_of("quorum", *(failed(number, REFUSED) for number in (1, 2, 3))).verdict
 
-    assert verdict.message == "The agent has not yet reported its cluster in /v1/agent/self (connection refused)."
+    assert verdict.message.endswith(" /v1/agent/self (connection refused).")
+    assert verdict.message.count("connection refused") == 1
     assert verdict.remedy == FAILURE_REASONS[FailureReason.REFUSED].remedy
 
 

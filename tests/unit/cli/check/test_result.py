@@ -18,9 +18,9 @@ from nomad_exporter.verdicts.verdict import Verdict
 
 MESSAGES = {
     CheckState.OK: "The server can do its work.",
-    CheckState.CRITICAL: "The server's health check fails: No cluster leader.",
-    CheckState.WARNING: "The server's health check fails: No cluster leader.",
-    CheckState.UNKNOWN: "Poll of /v1/agent/health failed (tls: cannot verify agent certificate).",
+    CheckState.CRITICAL: "Any message about a fault.",
+    CheckState.WARNING: "Any message about a fault.",
+    CheckState.UNKNOWN: "Any message about a failed poll.",
 }
 REASONS = {CheckState.OK: VerdictReason.OK, CheckState.UNKNOWN: VerdictReason.POLL_ERROR}
 
@@ -38,7 +38,7 @@ def test_line_of_ok_agent_has_no_reason() -> None:
 def test_line_has_reason_before_message() -> None:
     line, _ = format_lines("ready", [report("s2", CheckState.CRITICAL)]).splitlines()
 
-    assert line == "CRITICAL s2 ready: no_leader: The server's health check fails: No cluster leader."
+    assert line == "CRITICAL s2 ready: no_leader: Any message about a fault."
 
 
 def test_first_line_is_the_worst() -> None:
@@ -144,7 +144,7 @@ def test_json_of_one_agent_equals_json_of_path() -> None:
         "state": "CRITICAL",
         "agent": "s1",
         "reason": "no_leader",
-        "message": "The server's health check fails: No cluster leader.",
+        "message": "Any message about a fault.",
         "remedy": VERDICT_REASONS[VerdictReason.NO_LEADER].remedy,
         "details": {"voters": 3},
         "ages": {"poll": 0.123},

@@ -22,6 +22,7 @@ from nomad_exporter.nomad.sizes import KIB, MIB
 from nomad_exporter.regions.nodes.source import NODES
 from tests.support.agents import scripted, sending
 from tests.support.answers import FakeClock
+from tests.support.sentences import UNSUPPORTED_ENCODING
 from tests.support.transports import OK, transport
 from tests.support.waiting import PATIENCE
 
@@ -30,7 +31,7 @@ CONTENT = b'[{"ID": "a", "Name": "worker-1", "Status": "ready"}]'
 STREAM = gzip.compress(CONTENT)
 
 TOO_LARGE = Failure(FailureReason.TOO_LARGE, "response is larger than 256 KiB")
-UNSUPPORTED = Failure(FailureReason.PROTOCOL, "response has an unsupported Content-Encoding")
+UNSUPPORTED = Failure(FailureReason.PROTOCOL, UNSUPPORTED_ENCODING)
 NOT_GZIP = Failure(FailureReason.PROTOCOL, "response is not valid gzip")
 TRUNCATED = Failure(FailureReason.PROTOCOL, "response ends in the middle of its gzip stream")
 TRAILING = Failure(FailureReason.PROTOCOL, "response has bytes after the end of its gzip stream")

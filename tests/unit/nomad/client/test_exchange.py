@@ -23,6 +23,7 @@ from nomad_exporter.nomad.client.exchange import (
     format_request,
 )
 from nomad_exporter.nomad.sources import KIB
+from tests.support.sentences import EXCESSIVE_OVERHEAD
 from tests.support.waiting import PATIENCE, eventually
 
 GET = format_request("GET", "/v1/agent/self", {"Host": "127.0.0.1"})
@@ -127,7 +128,7 @@ def test_number_of_headers_is_limited(pair: Pair, beyond: int) -> None:
 def test_headers_are_read_up_to_their_limit(pair: Pair, beyond: int) -> None:
     head = OK + b"X: \r\nContent-Length: 0\r\n\r\n"
     response = head.replace(b"X: ", b"X: " + b"x" * (OVERHEAD_BYTES + beyond - len(head)))
-    expected = pytest.raises(InvalidResponse, match="too many bytes beside its body") if beyond else nullcontext()
+    expected = pytest.raises(InvalidResponse, match=EXCESSIVE_OVERHEAD) if beyond else nullcontext()
     with expected:
         receive(pair, response)
 

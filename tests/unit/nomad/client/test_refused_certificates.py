@@ -21,6 +21,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF, Reply
 from tests.support import transports
 from tests.support.agents import Script, scripted
+from tests.support.sentences import UNVERIFIED
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE
 
 pytestmark = pytest.mark.slow  # Real sockets.
@@ -29,8 +30,8 @@ LOOPBACK = "127.0.0.1"
 PAST, FUTURE = datetime(2020, 1, 1, tzinfo=UTC), datetime(2040, 1, 1, tzinfo=UTC)
 CREDENTIALS = Credentials(token=Secret("5ecret00-70ce-4aaa-bbbb-0123456789ab"))
 
-EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, "cannot verify agent certificate: certificate has expired")
-UNTRUSTED = Failure(FailureReason.TLS, "cannot verify agent certificate: unable to get local issuer certificate")
+EXPIRED = Failure(FailureReason.CERTIFICATE_EXPIRED, UNVERIFIED + "certificate has expired")
+UNTRUSTED = Failure(FailureReason.TLS, UNVERIFIED + "unable to get local issuer certificate")
 
 
 class TlsAgent:

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from nomad_exporter.base.credential_files import CredentialError, as_file
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.client.tls import context, load_trust
+from tests.support.sentences import ENCRYPTED_KEY, NO_CA_IN_DIRECTORY, NOT_A_CA, OTHER_KEY, missing_file
 from tests.support.transports import ServerContext
 
 pytestmark = pytest.mark.slow  # Real handshakes.
@@ -152,7 +153,7 @@ def test_error_does_not_quote_path_of_missing_ca_file(tmp_path: Path) -> None:
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_file=tmp_path / "ca.pem"))
 
-    assert str(caught.value) == "must be the path of a PEM file with CA certificates (No such file or directory)"
+    assert str(caught.value) == missing_file("ca_file")
 
 
 @pytest.mark.parametrize("content", ["", "no certificate"], ids=["empty", "plain text"])
@@ -161,7 +162,7 @@ def test_error_names_ca_file_without_certificate(tmp_path: Path, content: str) -
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_file=tmp_path / "ca.pem"))
 
-    assert str(caught.value) == f"{tmp_path}/ca.pem: not a CA certificate in PEM format"
+    assert str(caught.value) == f"{tmp_path}/ca.pem: {NOT_A_CA}"
 
 
 def test_error_names_invalid_file_in_ca_directory(tmp_path: Path, ca: trustme.CA) -> None:
@@ -170,24 +171,21 @@ def test_error_names_invalid_file_in_ca_directory(tmp_path: Path, ca: trustme.CA
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_path=tmp_path))
 
-    assert str(caught.value) == f"{tmp_path}/README: not a CA certificate in PEM format"
+    assert str(caught.value) == f"{tmp_path}/README: {NOT_A_CA}"
 
 
 def test_error_names_ca_directory_without_ca(tmp_path: Path) -> None:
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_path=tmp_path))
 
-    assert str(caught.value) == f"{tmp_path}: no CA certificate in this directory"
+    assert str(caught.value) == f"{tmp_path}: {NO_CA_IN_DIRECTORY}"
 
 
 def test_error_does_not_quote_path_of_missing_ca_directory(tmp_path: Path) -> None:
     with pytest.raises(CredentialError) as caught:
         context(Tls(ca_path=tmp_path / "missing"))
 
-    assert (
-        str(caught.value)
-        == "must be the path of a directory with CA certificates (no CA certificate in this directory)"
-    )
+    assert str(caught.value) == f"must be the path of a directory with CA certificates ({NO_CA_IN_DIRECTORY})"
 
 
 @pytest.mark.parametrize(("missing", "content"), [(0, "the certificate"), (1, "the private key")])
@@ -210,7 +208,7 @@ def test_key_of_another_certificate_is_rejected(
     with pytest.raises(CredentialError) as caught:
         context(Tls(skip_verify=True, cert_file=client_files[0], key_file=key_file))
 
-    assert str(caught.value) == f"{client_files[0]}: does not belong to the key {key_file.name}"
+    assert str(caught.value) == f"{client_files[0]}: {OTHER_KEY} {key_file.name}"
 
 
 def test_key_of_another_type_is_rejected(tmp_path: Path, client_files: tuple[Path, Path], ca: trustme.CA) -> None:
@@ -220,7 +218,7 @@ def test_key_of_another_type_is_rejected(tmp_path: Path, client_files: tuple[Pat
             serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         )
     )
-    with pytest.raises(CredentialError, match=f"does not belong to the key {key_file.name}"):
+    with pytest.raises(CredentialError, match=f"{OTHER_KEY} {key_file.name}"):
         context(Tls(skip_verify=True, cert_file=client_files[0], key_file=key_file))
 
 
@@ -251,7 +249,7 @@ def test_encrypted_key_is_rejected_without_prompt(
             serialization.BestAvailableEncryption(b"passphrase"),
         )
     )
-    with pytest.raises(CredentialError, match=r"key\.pem: key is encrypted; remove its passphrase"):
+    with pytest.raises(CredentialError, match=rf"key\.pem: {ENCRYPTED_KEY}"):
         context(Tls(skip_verify=True, cert_file=cert_file, key_file=tmp_path / "key.pem"))
 
 

@@ -23,6 +23,13 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
+from tests.support.sentences import (
+    EXCESSIVE_OVERHEAD,
+    NO_CA_IN_DIRECTORY,
+    NOT_A_CA,
+    UNRESOLVED_HOST,
+    UNSUPPORTED_ENCODING,
+)
 from tests.support.transports import (
     CLOSED,
     CREDENTIALS,
@@ -45,7 +52,7 @@ pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
 SECRET_VALUES = (TOKEN, PASSWORD, "cG9sbGVyOnBhc3N3MHJk")
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
-TOO_MUCH_OVERHEAD = Failure(FailureReason.PROTOCOL, "response has too many bytes beside its body")
+TOO_MUCH_OVERHEAD = Failure(FailureReason.PROTOCOL, EXCESSIVE_OVERHEAD)
 
 
 # Failures of the connection.
@@ -121,7 +128,7 @@ def test_address_takes_its_time_to_be_resolved(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(socket, "getaddrinfo", hang)
     wire = Transport(Agent("s1", Address("http", "nomad.example", 4646)), fresh_credentials(), Network())
 
-    assert wire.get(SELF.path, 0.05) == Failure(FailureReason.DNS, "cannot resolve host name")
+    assert wire.get(SELF.path, 0.05) == Failure(FailureReason.DNS, UNRESOLVED_HOST)
     released.set()
 
 
@@ -214,7 +221,7 @@ def test_host_name_invalid_in_url_is_a_dns_failure(host: str) -> None:
         ),
         pytest.param(
             sending(OK + b"Content-Encoding: gzip\r\nContent-Length: 0\r\n\r\n"),
-            Failure(FailureReason.PROTOCOL, "response has an unsupported Content-Encoding"),
+            Failure(FailureReason.PROTOCOL, UNSUPPORTED_ENCODING),
             id="compressed, though empty",
         ),
     ],
@@ -292,7 +299,7 @@ def test_unprintable_token_is_not_sent_or_quoted(tmp_path: Path) -> None:
 def test_ca_directory_without_ca_is_a_credentials_failure(tmp_path: Path) -> None:
     failure = send_request(Address("https", LOOPBACK, free_port()), tls=Tls(ca_path=tmp_path))
 
-    assert failure == unusable(tmp_path, "no CA certificate in this directory")
+    assert failure == unusable(tmp_path, NO_CA_IN_DIRECTORY)
 
 
 def test_unknown_exception_is_internal_and_not_quoted() -> None:
@@ -343,7 +350,7 @@ MISSING = Path("/missing")
             Credentials(),
             Tls(ca_file=Path(__file__)),
             Path(__file__),
-            "not a CA certificate in PEM format",
+            NOT_A_CA,
             id="CA in another format",
         ),
         pytest.param(

@@ -19,6 +19,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent, Script, scripted, sending
 from tests.support.answers import recorded
+from tests.support.sentences import UNVERIFIED
 from tests.support.transports import (
     CLOSED,
     LOOPBACK,
@@ -99,14 +100,13 @@ def test_revoked_ca_closes_its_connections(
     assert failure == Failure(FailureReason.TLS, UNVERIFIED + "unable to get local issuer certificate")
 
 
-UNVERIFIED = "cannot verify agent certificate: "
-
-
 def test_agent_of_another_ca_is_a_tls_failure(other_ca_file: Path, server_context: ServerContext) -> None:
     with tls_agent(server_context()) as address:
         failure = send_request(address, tls=Tls(ca_file=other_ca_file))
 
-    assert failure == Failure(FailureReason.TLS, UNVERIFIED + "unable to get local issuer certificate")
+    assert failure == Failure(
+        FailureReason.TLS, "cannot verify agent certificate: unable to get local issuer certificate"
+    )
 
 
 def test_certificate_for_another_address_is_a_tls_failure(ca_file: Path, server_context: ServerContext) -> None:

@@ -487,7 +487,7 @@ def test_invalid_body_is_rejected(body: bytes) -> None:
 
 @pytest.mark.parametrize("groups", [{}, {"runtime": {"arch": "amd64"}}, {"raft": {"term": "4"}}], ids=repr)
 def test_answer_without_role_is_rejected(groups: dict[str, Any]) -> None:
-    with pytest.raises(ValueError, match="no stats of a server or a client"):
+    with pytest.raises(ValueError, match=r"^no stats of a server or a client$"):
         decode(json.dumps({"stats": groups}).encode())
 
 

@@ -94,7 +94,7 @@ def test_long_message_is_truncated() -> None:
 
 
 def test_answer_without_checks_is_rejected() -> None:
-    with pytest.raises(ValueError, match="no health check of a server or a client"):
+    with pytest.raises(ValueError, match=r"^no health check of a server or a client$"):
         decode(200, b"{}")
 
 

@@ -11,6 +11,7 @@ from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeWire, recorded
+from tests.support.sentences import SLOW_LEADER, error_text
 
 FOLLOWER = "2.0.5/healthy/s1-follower"
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 3.75s")
@@ -21,7 +22,7 @@ NO_LEADER = Reply(500, b'{"server": {"ok": false, "message": "no leader"}}')
 
 
 TOO_MANY = Reply(429, b"Your IP is issuing too many concurrent connections")
-NOT_HEALTH = Failure(FailureReason.DECODE, "no health check of a server or a client")
+NOT_HEALTH = Failure(FailureReason.DECODE, error_text(HEALTH.decode, NO_HEALTH))
 
 
 def polled(
@@ -105,7 +106,7 @@ def test_plain_response_shows_dead_leader() -> None:
 def test_slow_leader_makes_server_unhealthy() -> None:
     outcome, _ = polled_health(stale=HEALTHY_SERVER, plain=TIMED_OUT)
 
-    unreachable = Check(ok=False, message="leader did not respond within 4s")
+    unreachable = Check(ok=False, message=f"{SLOW_LEADER} 4s")
     assert outcome == Health(
         plain=HealthAnswer(500, {Role.SERVER: unreachable}),
         stale=HealthAnswer(200, {Role.SERVER: HEALTHY}),

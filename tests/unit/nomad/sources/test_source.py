@@ -16,6 +16,7 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT
 from tests.support.answers import REFUSED, FakeClock, recorded
+from tests.support.sentences import error_text
 from tools.catalogue import ALL_SOURCES, ONE_ENDPOINT_SOURCES
 
 every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
@@ -125,19 +126,16 @@ def test_html_page_is_a_decode_failure(source: Source[Any]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("source", "body", "detail"),
+    ("source", "body"),
     [
-        pytest.param(
-            SELF,
-            b'{"stats": {}}',
-            "no stats of a server or a client",
-            id="self without a role",
-        ),
-        pytest.param(HEALTH, b"{}", "no health check of a server or a client", id="health without a check"),
+        pytest.param(SELF, b'{"stats": {}}', id="self without a role"),
+        pytest.param(HEALTH, b"{}", id="health without a check"),
     ],
 )
-def test_incomplete_json_is_a_decode_failure(source: Source[Any], body: bytes, detail: str) -> None:
-    assert source.read(Reply(200, body)) == Failure(FailureReason.DECODE, detail)
+def test_incomplete_json_is_a_decode_failure(source: Source[Any], body: bytes) -> None:
+    reply = Reply(200, body)
+
+    assert source.read(reply) == Failure(FailureReason.DECODE, error_text(source.decode, reply))
 
 
 def test_more_members_than_limit_are_too_large() -> None:

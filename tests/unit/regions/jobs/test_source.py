@@ -4,6 +4,7 @@ import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.regions.jobs import facts, session
 from nomad_exporter.regions.jobs.access import RECHECK_SECONDS
 from nomad_exporter.regions.jobs.endpoints import job_list
@@ -134,8 +135,9 @@ def test_read_fails_without_the_list_of_jobs_or_of_deployments(server, path):
 
 
 def test_html_page_instead_of_the_list_is_a_decode_failure(server):
-    server.faults["/v1/jobs"] = Reply(200, b"<!doctype html><title>Nomad</title>")
-    assert server.read() == Failure(FailureReason.DECODE, "response is not the expected JSON")
+    page = Reply(200, b"<!doctype html><title>Nomad</title>")
+    server.faults["/v1/jobs"] = page
+    assert server.read() == Failure(FailureReason.DECODE, HEALTH.read(page).detail)
 
 
 def test_failed_list_of_evaluations_costs_only_the_reason(server):

@@ -6,6 +6,7 @@ import pytest
 
 from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
 from tests.support.job_server import read_recording
+from tests.support.sentences import GIVEN_UP
 
 
 @pytest.fixture(scope="module")
@@ -59,4 +60,4 @@ def test_harmless_states_are_told_apart(judged, job_id, state):
 
 
 def test_message_is_a_sentence_with_the_name(judged):
-    assert judged["payments"].message == "shop/payments: 0 of 2 running; Nomad has given up."
+    assert judged["payments"].message == f"shop/payments: 0 of 2 running; {GIVEN_UP}."

@@ -17,6 +17,7 @@ from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES
 from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines, jobs_to_dict
 from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from tests.support.job_reports import PAYMENTS, deployed, periodic, region_of, service
+from tests.support.sentences import GIVEN_UP
 from tests.support.work import work
 
 WEB = service("web")
@@ -62,7 +63,7 @@ def test_worst_job_of_all_regions_decides() -> None:
         "default/web in default/global (partly_running: 1 of 2 running)."
     )
     assert jobs == [
-        "CRITICAL shop/payments in lab/global jobs: given_up: 0 of 2 running; Nomad has given up.",
+        f"CRITICAL shop/payments in lab/global jobs: given_up: 0 of 2 running; {GIVEN_UP}.",
         "CRITICAL default/web in default/global jobs: partly_running: 1 of 2 running.",
     ]
     assert payments_remedy == f"  Remedy for shop/payments in lab/global: {result.answer.remedy}"
@@ -73,7 +74,7 @@ def test_answer_about_one_job_is_one_line_and_its_remedy() -> None:
     result = report([region_of(WEB, PAYMENTS)], job="payments")
 
     assert format_jobs_lines(result).splitlines() == [
-        "CRITICAL shop/payments jobs: given_up: 0 of 2 running; Nomad has given up."
+        f"CRITICAL shop/payments jobs: given_up: 0 of 2 running; {GIVEN_UP}."
         " | jobs=1 down=1 starting=0 degraded=0 faulty=0 unknown=0",
         f"  Remedy: {result.answer.remedy}",
     ]

@@ -8,6 +8,7 @@ from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.web.status.headlines import cluster_headline
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
+from tests.support.sentences import headline_without
 
 
 def with_dead(number: int, voters: int = 3) -> Fleet:
@@ -35,3 +36,7 @@ def test_headline_of_a_cluster(fleet: Fleet, headline: str) -> None:
     [state] = cluster_states(evaluate(snapshots, snapshots, AT, THRESHOLDS), {"default"}, AT, THRESHOLDS)
 
     assert cluster_headline("prod", state) == headline
+
+
+def test_headline_names_the_silent_server_if_no_other_can_be_lost() -> None:
+    assert headline_without(["s3"]) == "Cluster default/global cannot lose another server: s3 does not respond"

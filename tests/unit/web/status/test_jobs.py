@@ -20,6 +20,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, Outcome
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
+from nomad_exporter.verdicts.jobs.judge import judge_job
 from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
 from nomad_exporter.verdicts.jobs.states import JOB_STATES, Condition
 from nomad_exporter.verdicts.tone import Tone
@@ -43,6 +44,7 @@ from tests.support.region_jobs import (
     site_with,
     unread,
 )
+from tests.support.sentences import CLIENT_IS_READY, GIVEN_UP, WORKS, headline_without
 
 WEST = RegionKey("default", "west")
 REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected", remedy="Replace the token.")
@@ -72,11 +74,11 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
     headline, row, remedy, summary, agent = page_of(region).splitlines()[:5]
 
     assert headline == "Status: critical: shop/payments is down"
-    assert row == "Job shop/payments: down: 0 of 2 running for 4m; Nomad has given up"
+    assert row == f"Job shop/payments: down: 0 of 2 running for 4m; {GIVEN_UP}"
     assert remedy.endswith("nomad job status -namespace=shop payments")
     assert summary == "Jobs of default/global: 1 job in the namespace shop: 1 needs attention"
     assert agent.startswith("OK a1 ready")
-    assert "shop/payments ✖ down 0 of 2 running for 4m; Nomad has given up" in html_text(region)
+    assert f"shop/payments ✖ down 0 of 2 running for 4m; {GIVEN_UP}" in html_text(region)
     assert remedy.removeprefix("  Remedy: ") in html_text(region)
     assert "<code>nomad job status -namespace=shop payments</code>" in page_of(region, accept="text/html")
 
@@ -123,12 +125,10 @@ def test_deployments_are_mentioned_without_alarm() -> None:
 
     waiting, rolled_back, running = lines_of(region, prefix="Job ")
 
-    assert "have waited for promotion since" in waiting
-    assert "rolled back" in rolled_back
-    assert running == (
-        "Job shop/0: ok: 2 of 2 running; version 1 is being deployed, 1 of 2 new allocations healthy "
-        "(last change 1m ago)"
-    )
+    causes = {status: judge_job(deploying(status), NOW.wall).cause for status in statuses}
+    assert causes[DeploymentStatus.AWAITING_PROMOTION] in waiting
+    assert causes[DeploymentStatus.ROLLED_BACK] in rolled_back
+    assert running == f"Job shop/0: ok: 2 of 2 running; {causes[DeploymentStatus.RUNNING]} (last change 1m ago)"
     assert "<title>✔ a1 is ready</title>" in page_of(region, accept="text/html")
 
 
@@ -225,7 +225,7 @@ def test_gap_has_its_cause_and_its_remedy(reason: GapReason) -> None:
 def test_jobs_without_a_problem_follow_the_agents_in_the_text() -> None:
     _, after_headline = page_of(read(service())).split("\n", 1)
 
-    assert after_headline.startswith("OK a1 ready: The client is ready.\n\nJobs of default/global: 1 job ")
+    assert after_headline.startswith(f"OK a1 ready: {CLIENT_IS_READY}\n\nJobs of default/global: 1 job ")
 
 
 def test_cluster_filter_selects_jobs_and_the_page_of_an_agent_has_none() -> None:
@@ -251,9 +251,9 @@ def overview_of(fleet: Fleet, regions: Sequence[RegionJobs]) -> Overview:
 @pytest.mark.parametrize(
     ("regions", "tone", "headline"),
     [
-        ([read(service(), deploying(name="shop/api"))], Tone.OK, "Cluster default/global works"),
-        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, "Cluster default/global works"),
-        ([gap(GapReason.NOT_MONITORED)], Tone.OK, "Cluster default/global works; jobs are not monitored"),
+        ([read(service(), deploying(name="shop/api"))], Tone.OK, WORKS),
+        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, WORKS),
+        ([gap(GapReason.NOT_MONITORED)], Tone.OK, f"{WORKS}; jobs are not monitored"),
         ([gap(GapReason.UNREAD)], Tone.UNKNOWN, "The state of jobs is unknown"),
         ([read(), gap(GapReason.OUTDATED, WEST)], Tone.UNKNOWN, "The state of jobs in default/west is unknown"),
         ([read(unread(), service("shop/api"))], Tone.UNKNOWN, "The state of 1 job is unknown"),
@@ -281,9 +281,9 @@ def test_headline_of_a_working_cluster(regions: list[RegionJobs], tone: Tone, he
 @pytest.mark.parametrize(
     ("voters", "lost", "headline"),
     [
-        (3, ["s2", "s3"], "Cluster default/global has no quorum: s2, s3 do not respond"),
-        (3, ["s3"], "Cluster default/global cannot lose another server: s3 does not respond; shop/payments is down"),
-        (5, ["s5"], "Cluster default/global works without s5; shop/payments is down"),
+        (3, ["s2", "s3"], headline_without(["s2", "s3"])),
+        (3, ["s3"], f"{headline_without(['s3'])}; shop/payments is down"),
+        (5, ["s5"], f"{headline_without(['s5'], voters=5)}; shop/payments is down"),
         (3, ["c1"], "1 agent is not ready; shop/payments is down"),
     ],
 )
@@ -324,7 +324,7 @@ def test_changes_of_jobs_in_words() -> None:
         ("shop/d", "deployment started", "version 1"),
         ("shop/c", "stopped", ""),
         ("shop/b", "scaled", "group app from 2 to 0"),
-        ("shop/a", "down", "0 of 2 running; Nomad has given up"),
+        ("shop/a", "down", f"0 of 2 running; {GIVEN_UP}"),
     ]
 
 

@@ -20,8 +20,8 @@ from nomad_exporter.web.status.nodes import MAX_ALL_NODES, MAX_NODES, NodesOverv
 from tests.support.answers import agent
 from tests.support.node_lists import REGION, down, judged, node, site_with_nodes, with_docker_down
 from tests.support.pages import NOW, failed, get, handle, recorded, site_of, store_of
+from tests.support.sentences import JOBS_NOT_MONITORED, WORKS
 
-WORKS = "Cluster default/global works"
 DENIED = failed(NODES, FailureReason.UNAUTHORIZED, "HTTP 403")
 
 
@@ -31,7 +31,7 @@ def page_of(site: Site, target: str = "/", accept: str = "*/*") -> str:
 
 def status_of(site: Site) -> str:
     """Return the first line of the text, without what it says about jobs."""
-    return page_of(site).splitlines()[0].removeprefix("Status: ").removesuffix("; jobs are not monitored")
+    return page_of(site).splitlines()[0].removeprefix("Status: ").removesuffix(f"; {JOBS_NOT_MONITORED}")
 
 
 def overview_of(nodes: JudgedNodes) -> NodesOverview:

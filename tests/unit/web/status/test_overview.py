@@ -22,6 +22,7 @@ from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, Fa
 from nomad_exporter.web.status.times import Moment
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
+from tests.support.sentences import NO_KNOWN_LEADER, WORKS
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
@@ -257,14 +258,14 @@ def test_planned_lack_of_tolerance_is_no_problem() -> None:
     single = [recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)]
     line = cluster(*single)
 
-    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, "Cluster default/global works")
+    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, WORKS)
 
 
 def test_headline_is_the_news_of_the_cluster() -> None:
     overview = overview_of(store_of(*SERVER, *DEAD))
 
     assert (overview.headline, overview.summary) == (
-        "Cluster default/global has no known leader",
+        NO_KNOWN_LEADER,
         "0 of 1 agents ready",
     )
 
@@ -331,6 +332,7 @@ def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
     overview = overview_of(store)
 
     [line] = overview.clusters
-    assert "no healthy leader is known" in line.message
+    assert line.advice
+    assert (line.advice.reason, line.advice.message) == (VerdictReason.NO_LEADER, line.message)
     assert line.leader == ""
     assert [each.is_leader for group in overview.groups for each in group.rows] == [False, False]

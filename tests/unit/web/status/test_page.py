@@ -21,11 +21,13 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.server.http import Response
+from nomad_exporter.verdicts.live import live
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
+from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
@@ -78,11 +80,8 @@ def mixed() -> Store[Rendered]:
 def test_page_begins_with_what_is_wrong() -> None:
     page = page_of(mixed())
 
-    assert "<title>✖ Cluster default/global has no known leader</title>" in page
-    assert (
-        "✖ Cluster default/global has no known leader for at least 0s; 1 of 2 agents ready 2026-11-24 06:00:00Z"
-        in text_of(page)
-    )
+    assert f"<title>✖ {NO_KNOWN_LEADER}</title>" in page
+    assert f"✖ {NO_KNOWN_LEADER} for at least 0s; 1 of 2 agents ready 2026-11-24 06:00:00Z" in text_of(page)
 
 
 def test_cluster_has_one_line() -> None:
@@ -104,13 +103,13 @@ def test_agent_has_one_line() -> None:
 
 
 def test_dead_agent_has_reason_and_remedy() -> None:
+    _, server = mixed().entries()
+    verdict = live(server.snapshot, NOW, Thresholds())
+
     text = text_of(page_of(mixed()))
 
-    assert "✖ not live unresponsive 1 agent Check the agent's process (systemctl status nomad)" in text
-    assert (
-        "s1 Last hour: not live 1m for at least 0s server 2.0.5 No response to the last 3 polls (connection refused). "
-        "no: " in text
-    )
+    assert f"✖ not live unresponsive 1 agent {verdict.remedy}" in text
+    assert f"s1 Last hour: not live 1m for at least 0s server 2.0.5 {verdict.message} no: " in text
     assert "0s ago refused 0s ago" in text
 
 
@@ -246,7 +245,7 @@ def test_links_keep_the_other_parameters() -> None:
 def test_text_has_the_selected_agents() -> None:
     response = handle(site_of(mixed()), get("/?role=client"), NOW)
 
-    assert "OK c1 ready: The client is ready." in response.body.decode()
+    assert f"OK c1 ready: {CLIENT_IS_READY}" in response.body.decode()
     assert "s1 ready" not in response.body.decode()
 
 

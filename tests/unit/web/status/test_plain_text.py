@@ -11,6 +11,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.web.status.plain_text import MAX_WIDTH
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
+from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SERVER_IS_READY
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
@@ -31,7 +32,7 @@ def block_of(store: Store[Rendered], title: str = "") -> list[str]:
 
 @pytest.mark.parametrize("accept", ["*/*", "", "application/json", "text/plain"])
 def test_clients_other_than_browsers_receive_lines(accept: str) -> None:
-    assert lines_of(store_of(*CLIENT), accept=accept)[1] == "OK a1 ready: The client is ready."
+    assert lines_of(store_of(*CLIENT), accept=accept)[1] == f"OK a1 ready: {CLIENT_IS_READY}"
 
 
 @pytest.mark.parametrize("accept", ["text/html", "text/html,application/xhtml+xml,*/*;q=0.8"])
@@ -45,7 +46,7 @@ def test_browsers_receive_html(accept: str) -> None:
 def test_headline_comes_first_and_does_not_pass_for_the_line_of_the_cluster() -> None:
     headline, cluster, *_ = lines_of(store_of(*LEADER, failed(HEALTH)))
 
-    assert headline == "Status: critical: Cluster default/global has no known leader"
+    assert headline == f"Status: critical: {NO_KNOWN_LEADER}"
     assert cluster.startswith("Cluster default/global: no_leader: ")
 
 
@@ -82,7 +83,7 @@ def test_remedy_of_the_cluster_comes_before_the_agents() -> None:
     assert remedy.startswith("  Remedy for default/global: ")
     assert nodes == "  Nodes of default/global: unknown"
     assert servers == "  Leader of default/global: a1; safe to stop, one at a time: none"
-    assert agent_line == "OK a1 ready: The server is ready."
+    assert agent_line == f"OK a1 ready: {SERVER_IS_READY}"
 
 
 def test_strips_are_of_clusters_and_of_agents_with_trouble() -> None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.events import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.changes.events import (
     ClusterEvent,
@@ -252,7 +252,7 @@ def test_problem_after_a_combined_recovery_is_another_episode(
 def test_omitted_events_are_counted() -> None:
     omitted = DatedEvent(NOW, OmittedEvents(subject=agent("s1").key, event_name="term", count=7))
 
-    assert texts(omitted) == ["s1 further changes omitted"]
+    assert texts(omitted) == [f"s1 {EVENTS[Event.TRUNCATED].message}"]
     assert details(omitted) == ["of term, changes 7"]
 
 

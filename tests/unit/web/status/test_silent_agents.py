@@ -5,8 +5,7 @@ from __future__ import annotations
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
-
-WORKS = "Cluster default/global works"
+from tests.support.sentences import JOBS_NOT_MONITORED, WORKS, headline_without
 
 
 def text_of(watcher: Watcher, target: str = "/", accept: str = "*/*") -> str:
@@ -15,7 +14,7 @@ def text_of(watcher: Watcher, target: str = "/", accept: str = "*/*") -> str:
 
 def status_of(watcher: Watcher, target: str = "/") -> str:
     """Return the first line of the text, without what it says about jobs."""
-    return text_of(watcher, target).splitlines()[0].removeprefix("Status: ").removesuffix("; jobs are not monitored")
+    return text_of(watcher, target).splitlines()[0].removeprefix("Status: ").removesuffix(f"; {JOBS_NOT_MONITORED}")
 
 
 def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -> None:
@@ -91,12 +90,12 @@ def test_server_that_autopilot_has_removed_is_named() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")
     watcher.run(4)
-    assert status_of(watcher) == "warning: Cluster default/global cannot lose another server: s3 does not respond"
+    assert status_of(watcher) == f"warning: {headline_without(['s3'])}"
     assert "2 of 2 healthy, 2 needed; not a voter: s3" in text_of(watcher, accept="text/html")
 
     watcher.cluster.kill("s2.global")
 
-    assert status_of(watcher.run(2)) == "critical: Cluster default/global has no quorum: s2, s3 do not respond"
+    assert status_of(watcher.run(2)) == f"critical: {headline_without(['s2', 's3'])}"
 
 
 def test_remedy_of_a_lost_quorum_links_to_the_recovery_guide() -> None:
