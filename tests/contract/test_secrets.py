@@ -128,7 +128,7 @@ def test_secrets_reach_the_agent() -> None:
             env={"NOMAD_TOKEN": TOKEN},
         ) as exporter,
     ):
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
         _, headers = agent.requests[0]
 
     assert headers["x-nomad-token"] == TOKEN

@@ -34,7 +34,7 @@ RunningExporter = Callable[[], AbstractContextManager[Exporter]]
 @contextmanager
 def idle() -> Iterator[Exporter]:
     with RecordedAgent("2.0.5/healthy/s1-follower") as agent, running("--nomad.address", agent.url) as exporter:
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
         yield exporter
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import socket
 import socketserver
@@ -13,6 +14,7 @@ from typing import Any
 import pytest
 
 import nomad_exporter
+from nomad_exporter.config.task import NO_NODE_NAME
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import run, running
 from tests.support.waiting import eventually
@@ -70,7 +72,7 @@ def task(secrets: Path) -> dict[str, str]:
 
 def test_agent_of_the_node_is_monitored_by_its_name(agent: UnixAgent, task: dict[str, str]) -> None:
     with running(env=task) as exporter:
-        exporter.wait_for_line("agent is up.*agent=c1")
+        exporter.wait_for_line("event=agent_up.*agent=c1")
         page = exporter.get("/metrics").text
         health = exporter.get("/health")
 
@@ -84,7 +86,7 @@ def test_renewed_token_takes_precedence_over_the_variable(
     agent: UnixAgent, task: dict[str, str], secrets: Path
 ) -> None:
     with running(env=task) as exporter:
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
         before = agent.tokens
         (secrets / "nomad_token").write_text("eyJh.renewed.2")
         eventually(lambda: "eyJh.renewed.2" in agent.tokens)
@@ -96,7 +98,7 @@ def test_renewed_token_takes_precedence_over_the_variable(
 def test_variable_is_used_without_a_renewed_token(agent: UnixAgent, task: dict[str, str], secrets: Path) -> None:
     (secrets / "nomad_token").unlink()
     with running(env=task) as exporter:
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
 
     assert agent.tokens == {"fixed"}
 
@@ -104,25 +106,25 @@ def test_variable_is_used_without_a_renewed_token(agent: UnixAgent, task: dict[s
 def test_configured_token_file_takes_precedence(agent: UnixAgent, task: dict[str, str], tmp_path: Path) -> None:
     (tmp_path / "other").write_text("of-the-other-file")
     with running("--nomad.token-file", str(tmp_path / "other"), env=task) as exporter:
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
 
     assert agent.tokens == {"of-the-other-file"}
 
 
 def test_configured_agent_name_takes_precedence(agent: UnixAgent, task: dict[str, str]) -> None:
     with running("--nomad.agent-name", "n1", env=task) as exporter:
-        exporter.wait_for_line("agent is up.*agent=n1")
+        exporter.wait_for_line("event=agent_up.*agent=n1")
 
 
 def test_host_name_is_used_if_the_agent_does_not_respond(task: dict[str, str]) -> None:
     with running(env=task) as exporter:
         exporter.wait_for_line(f"poll failed.*agent={socket.gethostname()}")
-        exporter.wait_for_line("level=warn .*did not report its node name")
+        exporter.wait_for_line(f"level=warn .*{re.escape(NO_NODE_NAME)}")
 
 
 def test_agent_name_is_kept_at_a_reload(agent: UnixAgent, task: dict[str, str]) -> None:
     with running(env=task) as exporter:
-        exporter.wait_for_line("agent is up.*agent=c1")
+        exporter.wait_for_line("event=agent_up.*agent=c1")
         agent.play("2.0.5/never-registered/c9-client")
         assert exporter.get("/-/healthy").status_code == 200
         exporter.process.send_signal(signal.SIGHUP)
@@ -141,7 +143,7 @@ def test_configured_address_takes_precedence_over_the_socket(
         arguments = (setting, other.url) if setting.startswith("--") else ()
         variables = {} if setting.startswith("--") else {setting: other.url}
         with running(*arguments, env={**task, **variables}) as exporter:
-            exporter.wait_for_line(f"agent is up.*agent={socket.gethostname()}")
+            exporter.wait_for_line(f"event=agent_up.*agent={socket.gethostname()}")
 
     assert agent.requests == []
     assert {headers["x-nomad-token"] for _, headers in other.requests} == {"fixed"}
@@ -149,7 +151,7 @@ def test_configured_address_takes_precedence_over_the_socket(
 
 def test_empty_address_is_ignored(agent: UnixAgent, task: dict[str, str]) -> None:
     with running(env={**task, "NOMAD_ADDR": ""}) as exporter:
-        exporter.wait_for_line("agent is up.*agent=c1")
+        exporter.wait_for_line("event=agent_up.*agent=c1")
 
 
 def test_config_check_reports_the_node_name(agent: UnixAgent, task: dict[str, str]) -> None:
@@ -165,6 +167,6 @@ def test_token_file_in_the_working_directory_is_ignored(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(Path(nomad_exporter.__file__).parent.parent))
     with running(env={**task, "NOMAD_SECRETS_DIR": ""}) as exporter:
-        exporter.wait_for_line("agent is up")
+        exporter.wait_for_line("event=agent_up")
 
     assert agent.tokens == {"fixed"}

@@ -83,7 +83,7 @@ def test_renewed_identity_is_never_refused(tmp_path: Path) -> None:
         "NOMAD_EXPORTER_POLL_HEALTH_INTERVAL": "200ms",
     }
     with serving(task_api(api, "c1"), tmp_path / "api.sock"), running(env=environment) as exporter:
-        exporter.wait_for_line("agent is up.*agent=c1")
+        exporter.wait_for_line("event=agent_up.*agent=c1")
         api.acl = replace(api.acl, tokens={**api.acl.tokens, RENEWED: MONITORING})
         token.write_text(RENEWED)
         wait_for_polls(exporter)
