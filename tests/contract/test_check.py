@@ -29,6 +29,7 @@ from tests.support.sentences import (
     AGENT_IS_LIVE,
     CAN_LOSE_A_VOTER,
     CLIENT_IS_READY,
+    JOBS_OK,
     SERVER_IS_READY,
     SLOW_LEADER,
     UNRESOLVED_HOST,
@@ -375,7 +376,7 @@ def test_jobs_are_checked_through_a_client() -> None:
         after = check("jobs", *address, "--job", "payments", "--namespace", "shop", "--json", "--warn")
 
     assert (before.returncode, before.stderr) == (0, ""), before.stdout
-    assert before.stdout.startswith("OK shop jobs: 3 of 3 jobs ok in namespace shop of default/global.")
+    assert before.stdout.startswith(f"OK shop jobs: 3 of 3 {JOBS_OK} namespace shop of default/global.")
     assert (after.returncode, json.loads(after.stdout)["reason"]) == (1, "given_up")
 
 

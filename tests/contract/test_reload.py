@@ -19,7 +19,12 @@ import requests
 from tests.support.agents import RecordedAgent
 from tests.support.exporter import Exporter, run, running, running_as_configured
 from tests.support.profiles import share
-from tests.support.sentences import RELOAD_FAILED_IN_LOG, RELOAD_FAILED_IN_RESPONSE, ignored_beside_agents
+from tests.support.sentences import (
+    NO_LONGER_SETS,
+    RELOAD_FAILED_IN_LOG,
+    RELOAD_FAILED_IN_RESPONSE,
+    ignored_beside_agents,
+)
 from tests.support.waiting import PATIENCE, eventually
 
 SERVER = "2.0.5/healthy/s1-follower"
@@ -279,7 +284,7 @@ def test_file_that_lost_its_agents_changes_nothing(
         assert value(exporter, "nomad_exporter_config_last_reload_successful") == 0.0
 
     (line,) = lines(exporter, "level=error")
-    assert f"{fleet.path} no longer sets agents" in line
+    assert f"{fleet.path} {NO_LONGER_SETS} agents" in line
 
 
 def test_auto_reload_reports_an_emptied_file(fleet: FleetFile, agents: dict[str, TrackingAgent]) -> None:

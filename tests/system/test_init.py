@@ -16,6 +16,7 @@ from tests.support.agents import refusing
 from tests.support.demo import running_demo
 from tests.support.exporter import run
 from tests.support.real_tools import require_tool
+from tests.support.sentences import NOT_ASKED
 from tests.support.waiting import eventually_equal
 
 pytestmark = pytest.mark.slow
@@ -46,7 +47,7 @@ def test_prometheus_scrapes_each_agent_of_two_regions_once(tmp_path, flags):
 
         ended = init(tmp_path / "setup", "--config.file", demo.config_file, "--exporter-address", address)
 
-        assert "could not be asked" not in ended.stderr
+        assert NOT_ASKED not in ended.stderr
         assert ("nomad acl" in ended.stdout) is ("--acl" in flags)
         jobs = yaml.safe_load((tmp_path / "setup/prometheus/prometheus.yml").read_text())["scrape_configs"]
         agents = sorted((each["__meta_nomad_region"], each["__meta_nomad_agent"], 1.0) for each in labels)
@@ -64,7 +65,7 @@ def test_odd_names_are_accepted_without_a_cluster_or_a_token(tmp_path):
 
         ended = init(tmp_path / "set up", f"--config.file={tmp_path}/exporter.yml")
 
-    assert ended.stderr.count("could not be asked (refused") == 2
+    assert ended.stderr.count(f"{NOT_ASKED} (refused") == 2
 
 
 def test_walkthrough_fits_the_files(tmp_path):

@@ -39,6 +39,7 @@ def test_exporter_explains_a_stray_argument(line: str, expected: str) -> None:
         ("check read", "Did you mean check ready?"),
         ("check --timeout 500 ms", "--timeout takes one value"),
         ("check ready --wait 1m 30s", "--wait takes one value"),
+        ("check jobs web", "(web). Did you mean to put --job before it?"),
         ("check quorum server-1", "Did you mean to put --agent before it?"),
         ("check ready http://127.0.0.1:1", "Did you mean to put --nomad.address before it?"),
     ],

@@ -20,6 +20,7 @@ from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.nomad.agent import Credentials
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
+from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
 
 TOKEN = "5ec2e700-0000-4000-8000-000000000000"
@@ -137,7 +138,7 @@ def test_region_of_an_unreachable_cluster_is_assumed_aloud(init, server_name, re
     output = init(*TLS_SEED, "--nomad.server-name", server_name)
 
     assert agent_jobs()["nomad-clients"] == ("?role=client", of_clients)
-    assert "could not be asked (refused" in output.err
+    assert f"{NOT_ASKED} (refused" in output.err
     assert f"no region but {region}." in output.err
 
 
@@ -145,7 +146,7 @@ def test_region_of_an_unreachable_cluster_is_assumed_aloud(init, server_name, re
 def test_wrong_list_of_regions_is_a_failure(init, nomad, regions):
     nomad.replies = replies(*regions)
 
-    assert "could not be asked" in init(*TLS_SEED).err
+    assert NOT_ASKED in init(*TLS_SEED).err
     assert list(agent_jobs()) == ["nomad-servers", "nomad-clients"]
 
 

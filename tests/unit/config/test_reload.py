@@ -14,6 +14,7 @@ from nomad_exporter.config.load import load_config
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.web.site import ReloadError
+from tests.support.sentences import NO_LONGER_SETS
 from tests.support.settings import DEFAULTS
 
 Entry = dict[str, Any]
@@ -84,7 +85,7 @@ def seed(host: int, cluster: str = "east", **keys: Any) -> Entry:
 )
 def test_reload_that_loses_allow_is_refused(reload: Reload, before: list[Entry], after: list[Entry]) -> None:
     assert reload({"discover": before}, {"discover": after}) == (
-        "fleet.yml no longer sets allow for https://127.0.0.1:4646; restart the exporter if that is intended"
+        f"fleet.yml {NO_LONGER_SETS} allow for https://127.0.0.1:4646; restart the exporter if that is intended"
     )
 
 
@@ -124,7 +125,7 @@ def test_other_changes_of_seeds_are_applied(reload: Reload, before: list[Entry],
 @pytest.mark.parametrize("after", [{"poll": {"interval": "20s"}}, {}])
 def test_reload_that_loses_the_only_seeds_is_refused(reload: Reload, after: Entry) -> None:
     assert reload({**after, "discover": [seed(1)]}, after) == (
-        "fleet.yml no longer sets agents; restart the exporter if that is intended"
+        f"fleet.yml {NO_LONGER_SETS} agents; restart the exporter if that is intended"
     )
 
 

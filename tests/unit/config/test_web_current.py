@@ -9,6 +9,7 @@ import pytest
 import trustme
 
 from nomad_exporter.config.web_current import CurrentWebConfig
+from tests.support.sentences import NO_LONGER_SETS
 from tests.support.web_files import HASH, SERVER, write_credentials
 
 
@@ -97,7 +98,7 @@ def test_each_lost_protection_is_named_and_stays(
     assert web.value is before
     (record,) = caplog.records
     assert record.levelname == "ERROR"
-    assert f"{file} no longer sets {lost}" in vars(record)["fields"]["error"]
+    assert f"{file} {NO_LONGER_SETS} {lost}" in vars(record)["fields"]["error"]
 
 
 def test_certificate_in_the_file_replaces_the_file_of_a_certificate(tmp_path: Path) -> None:

@@ -354,7 +354,6 @@ def test_quorum_of_clients_alone_is_no_yes(
         (["jobs", "--job", "web", "--job", "api"], "--job must be given once (got 2 values)"),
         (["jobs", "--namespace", ""], "--namespace must not be empty"),
         (["jobs", "--agent", "s1"], "--agent does not apply to jobs; "),
-        (["jobs", "web"], "Got unexpected extra argument (web). Did you mean to put --job before it?"),
     ],
 )
 def test_unclear_selection_of_jobs_is_refused(error_of: Callable[..., str], arguments: list[str], error: str) -> None:

@@ -26,6 +26,7 @@ from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED
 from tests.support.clusters import pass_time
 from tests.support.job_server import CORE, DENIED, EVERYTHING, JobServer, json_reply
+from tests.support.sentences import JOBS_OK
 from tests.support.sim_requests import api_of_two_regions, respond, with_clients
 
 S1, S2, S3, C1 = "s1.global", "s2.global", "s3.global", "c1"
@@ -109,7 +110,7 @@ def federation() -> Nomad:
 def test_region_is_read_once_and_never_stale(nomad: Nomad) -> None:
     report = nomad.ask(C1, S1, S2, S3)
 
-    assert report.answer.message.startswith("1 of 1 jobs ok in default/global.")
+    assert report.answer.message.startswith(f"1 of 1 {JOBS_OK} default/global.")
     assert nomad.asked_for_jobs() == {nomad.api.cluster.world.leader_of(S1).name}
     assert nomad.jobs.paths_with("stale") == []
 
@@ -118,7 +119,7 @@ def test_region_is_read_once_and_never_stale(nomad: Nomad) -> None:
 def test_token_for_jobs_alone_is_enough(nomad: Nomad, names: list[str]) -> None:
     nomad.deny_all_but_jobs()
 
-    assert nomad.ask(*names).answer.message.startswith("1 of 1 jobs ok in default/unknown.")
+    assert nomad.ask(*names).answer.message.startswith(f"1 of 1 {JOBS_OK} default/unknown.")
     assert nomad.warnings == []
 
 

@@ -26,6 +26,7 @@ from tests.support.job_facts import (
     service,
     system,
 )
+from tests.support.sentences import BEFORE_COMMAND
 
 NOW = NOON + 5 * MINUTE
 ELEVEN = NOON - HOUR
@@ -376,9 +377,9 @@ def test_due_time(situation, due):
 @pytest.mark.parametrize(
     ("situation", "ending"),
     [
-        ("service is dead", "run the job again. First look: nomad job status -namespace=shop pay"),
+        ("service is dead", f"run the job again. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("deployment waits for promotion", "promote them: nomad job promote -namespace=shop pay"),
-        ("system job has failed everywhere", "with the clients. First look: nomad job status -namespace=shop pay"),
+        ("system job has failed everywhere", f"with the clients. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("periodic job is overdue", "a run now: nomad job periodic force -namespace=shop pay"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
@@ -401,5 +402,5 @@ def test_remedy_ends_with_a_command(situation, ending):
 def test_job_id_is_one_argument_of_the_command(job_id, arguments):
     remedy = judge_job(service(group(0, 1), key=JobKey("-team", job_id)), NOW).remedy
 
-    _, command = remedy.split("First look: ")
+    _, command = remedy.split(BEFORE_COMMAND)
     assert shlex.split(command) == ["nomad", "job", "status", "-namespace=-team", *arguments]

@@ -12,6 +12,7 @@ from nomad_exporter.verdicts.jobs.judge import judge_job
 from tests.support.job_facts import HOUR, NOON, deployment, group, service
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of, site_with_jobs
 from tests.support.pages import NOW, get, handle
+from tests.support.sentences import BEFORE_COMMAND
 
 
 def with_deployment(status):
@@ -21,14 +22,14 @@ def with_deployment(status):
 def test_paused_deployment_is_named_by_its_id():
     assert judge_job(with_deployment("paused"), NOON).remedy == (
         "Resume the deployment (nomad deployment resume -namespace=shop d41d8cd9), or end it (nomad deployment fail "
-        "-namespace=shop d41d8cd9). First look: nomad job status -namespace=shop pay"
+        f"-namespace=shop d41d8cd9). {BEFORE_COMMAND}nomad job status -namespace=shop pay"
     )
 
 
 def test_every_command_for_a_stuck_deployment_has_the_region():
     assert judge_job(with_deployment("running"), NOON + HOUR).remedy_in("east") == (
         "Find out what the deployment waits for. If it cannot succeed, end it (nomad deployment fail -region=east "
-        "-namespace=shop d41d8cd9). First look: nomad job status -region=east -namespace=shop pay"
+        f"-namespace=shop d41d8cd9). {BEFORE_COMMAND}nomad job status -region=east -namespace=shop pay"
     )
 
 

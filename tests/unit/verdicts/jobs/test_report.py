@@ -17,7 +17,7 @@ from nomad_exporter.verdicts.jobs.report.entries import MAX_ENTRIES
 from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines, jobs_to_dict
 from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from tests.support.job_reports import PAYMENTS, deployed, periodic, region_of, service
-from tests.support.sentences import GIVEN_UP
+from tests.support.sentences import GIVEN_UP, JOBS_OK
 from tests.support.work import work
 
 WEB = service("web")
@@ -46,7 +46,7 @@ def test_yes_names_its_regions_and_namespaces() -> None:
     result = report(regions)
 
     assert format_jobs_lines(result) == (
-        "OK all jobs: 2 of 2 jobs ok in default/global, default/west. Not counted: 1 stopped, scaled to 0 or disabled. "
+        f"OK all jobs: 2 of 2 {JOBS_OK} default/global, default/west. Not counted: 1 stopped, scaled to 0 or disabled. "
         "Namespaces seen: default, shop. | jobs=3 down=0 starting=0 degraded=0 faulty=0 unknown=0"
     )
     assert result.age == 7.0
@@ -58,7 +58,7 @@ def test_worst_job_of_all_regions_decides() -> None:
     first, *jobs, payments_remedy, web_remedy = format_jobs_lines(result).splitlines()
 
     assert first.startswith(
-        "CRITICAL all jobs: given_up: 0 of 2 jobs ok in default/global, lab/global. "
+        f"CRITICAL all jobs: given_up: 0 of 2 {JOBS_OK} default/global, lab/global. "
         "Not ok: shop/payments in lab/global (given_up: 0 of 2 running), "
         "default/web in default/global (partly_running: 1 of 2 running)."
     )
@@ -167,7 +167,7 @@ def test_broken_job_is_a_no_whatever_is_unread(selected: dict[str, str]) -> None
 def test_failure_explains_the_unread_jobs() -> None:
     result = report([region_of(WEB, UNREAD, failure=TIMED_OUT)])
 
-    assert "1 of 2 jobs ok in default/global. Not read: 1." in result.answer.message
+    assert f"1 of 2 {JOBS_OK} default/global. Not read: 1." in result.answer.message
     assert [entry.remedy for entry in result.failing] == ["Raise the timeout."]
 
 

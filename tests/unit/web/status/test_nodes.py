@@ -20,7 +20,7 @@ from nomad_exporter.web.status.nodes import MAX_ALL_NODES, MAX_NODES, NodesOverv
 from tests.support.answers import agent
 from tests.support.node_lists import REGION, down, judged, node, site_with_nodes, with_docker_down
 from tests.support.pages import NOW, failed, get, handle, recorded, site_of, store_of
-from tests.support.sentences import JOBS_NOT_MONITORED, WORKS
+from tests.support.sentences import BEFORE_COMMAND, JOBS_NOT_MONITORED, WORKS
 
 DENIED = failed(NODES, FailureReason.UNAUTHORIZED, "HTTP 403")
 
@@ -165,7 +165,7 @@ def test_answer_about_an_unpolled_client_says_what_the_servers_know(path: str) -
 
     assert response.status_code == 404
     assert b"unknown agent 'c2': it is not polled. The servers list the client c2 as down. It was not" in response.body
-    assert b"First look: nomad node status id-c2" in response.body
+    assert f"{BEFORE_COMMAND}nomad node status id-c2".encode() in response.body
 
 
 def test_node_of_another_cluster_is_not_described() -> None:

@@ -11,7 +11,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.web.status.plain_text import MAX_WIDTH
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
-from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SERVER_IS_READY
+from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SAFE_TO_STOP, SERVER_IS_READY
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
@@ -82,7 +82,7 @@ def test_remedy_of_the_cluster_comes_before_the_agents() -> None:
     assert first.startswith("Cluster default/global: unknown: 1 of 3 voters healthy, 2 needed")
     assert remedy.startswith("  Remedy for default/global: ")
     assert nodes == "  Nodes of default/global: unknown"
-    assert servers == "  Leader of default/global: a1; safe to stop, one at a time: none"
+    assert servers == f"  Leader of default/global: a1; {SAFE_TO_STOP}: none"
     assert agent_line == f"OK a1 ready: {SERVER_IS_READY}"
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
-from tests.support.sentences import JOBS_NOT_MONITORED, WORKS, headline_without
+from tests.support.sentences import JOBS_NOT_MONITORED, SAFE_TO_STOP, WORKS, headline_without
 
 
 def text_of(watcher: Watcher, target: str = "/", accept: str = "*/*") -> str:
@@ -82,7 +82,7 @@ def test_dead_server_is_not_offered_as_safe_to_stop() -> None:
     watcher.poll()
 
     assert watcher.get("/health/quorum?agent=s3").status_code == 200
-    assert "safe to stop, one at a time: none" in text_of(watcher)
+    assert f"{SAFE_TO_STOP}: none" in text_of(watcher)
     assert 'data-label="Safe to stop">already not responding' in text_of(watcher, accept="text/html")
 
 
