@@ -31,16 +31,18 @@ def server(name, number, status="alive"):
     return Server(member, Address("http", f"10.0.0.{number}", 4646))
 
 
-def after(*steps, has_leader=True):
+def after(*steps, has_leader=True, voters=()):
     """Return the last digit of each address, by name, after lists of agents; a number between them is a new time."""
     roster, now = {}, 0.0
+    voter_keys = frozenset(("address", each.member.address) for each in voters)
     for step in steps:
         if isinstance(step, float):
             now = step
             continue
         nodes, servers = (tuple(each for each in step if isinstance(each, kind)) for kind in (Node, Server))
         clients = Clients(nodes, frozenset(each.id for each in nodes), details=dict.fromkeys(nodes, NodeDetails()))
-        inventory = Inventory(Servers({each.member.name: each for each in servers}), clients, has_leader)
+        by_name = {each.member.name: each for each in servers}
+        inventory = Inventory(Servers(by_name, voter_keys), clients, has_leader)
         roster = next_roster(roster, inventory, SEED, Presence(), now)
     return {found.name: found.address and int(found.address.host[-1]) for found in roster.values()}
 
@@ -80,6 +82,10 @@ STORIES = {
 @pytest.mark.parametrize(("steps", "expected"), STORIES.values(), ids=STORIES)
 def test_roster(steps, expected):
     assert after(*steps) == expected
+
+
+def test_server_that_has_left_gossip_stays_while_it_is_a_voter():
+    assert after([S1], [LEFT], 2 * LOST_SECONDS, [LEFT], voters=[S1]) == {"s": 1}
 
 
 def test_nobody_goes_without_a_leader():

@@ -11,7 +11,7 @@ from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, format_json
+from nomad_exporter.cli.check.result import Result, downgrade_critical, format_json
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
 from nomad_exporter.verdicts.reasons import VerdictReason
@@ -62,6 +62,12 @@ def test_dead_cluster_is_one_line() -> None:
     assert lines(*dead, named(client(), cluster="prod")) == [
         "CRITICAL prod/global quorum: quorum_lost: No server responds: s1, s2, s3 (connection refused)."
     ]
+
+
+def test_dead_cluster_can_be_downgraded_to_a_warning() -> None:
+    result = quorum(*DEAD)
+
+    assert (result.state, downgrade_critical(result).state) == (CheckState.CRITICAL, CheckState.WARNING)
 
 
 def test_configured_client_is_no_server_that_does_not_respond() -> None:
