@@ -12,7 +12,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 # pytest caches the assertions that it rewrites as bytecode, which saves half a minute.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: demo unit test coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
+.PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
 .PHONY: actionlint version dist fuzz soak simulate bench drill-systemd clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
@@ -28,24 +28,34 @@ PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist loadfile --no-
 unit: $(INSTALLED)
 	$(PYTEST) -m "not slow" tests/unit $(ARGS)
 
-# The unit and contract tests, with a quarter of the cases of each long table. Options in ARGS.
-# Two workers more than cores, because many tests wait.
-# Tests of timeouts, marked alone, follow without a second worker that would take their time. Exit code 5: none selected.
-test: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+# The tests of a PROFILE. Options in ARGS. One worker more than cores, because many tests wait.
+# dev: the unit and contract tests without those marked ci, and with a quarter of the cases of each long table.
+# ci: every case of every test that is not marked full.
+PROFILE := dev
+MARKERS_dev := not ci and not full
+MARKERS_ci := not full
+PATHS_dev := tests/contract tests/unit
+PATHS_ci := tests
+test test-full coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 test: $(INSTALLED)
-	$(PYTEST) -m "not alone" $(ARGS) || [ $$? -eq 5 ]
-	$(BIN)/python -m pytest -m alone $(ARGS) || [ $$? -eq 5 ]
+	$(if $(MARKERS_$(PROFILE)),,$(error PROFILE must be dev or ci (got $(PROFILE))))
+	$(PYTEST) --hypothesis-profile=$(PROFILE) -m "$(MARKERS_$(PROFILE))" -o testpaths="$(PATHS_$(PROFILE))" $(ARGS)
 
-# All unit tests, with their coverage. The tests marked no_cover follow in a run of their own, because pytest-cov does
-# not stop tracing in parallel workers, which would make these tests three times as slow.
-coverage: WORKERS := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+# The tests marked full. Those marked alone follow without a second worker that would take their time.
+# Exit code 5 means that ARGS selects none of them.
+FULL := --hypothesis-profile=ci -o testpaths=tests
+test-full: $(INSTALLED)
+	$(PYTEST) $(FULL) -m "full and not alone" $(ARGS) || [ $$? -eq 5 ]
+	$(BIN)/python -m pytest $(FULL) -m alone $(ARGS) || [ $$? -eq 5 ]
+
+# The coverage of the unit tests. The tests marked no_cover are left out, because pytest-cov does not stop tracing in
+# parallel workers.
 coverage: $(INSTALLED)
 	$(PYTEST) -m "not no_cover" tests/unit --cov --cov-report=term-missing $(ARGS)
-	$(PYTEST) -m no_cover tests/unit $(ARGS)
 
 # The whole demo, and real parts such as Prometheus; a test skips if its part is not installed.
 system:
-	@$(MAKE) --no-print-directory test ARGS="tests/system $(ARGS)"
+	@$(MAKE) --no-print-directory test PROFILE=ci ARGS="tests/system $(ARGS)"
 
 # The quick tests on every other supported Python of this machine, each in an environment of its own.
 pythons:

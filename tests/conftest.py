@@ -17,7 +17,13 @@ from tests.support.schedules import ScheduleRunner
 
 UNIT_TESTS = Path(__file__).parent / "unit"
 
+SIMULATOR_TESTS = UNIT_TESTS / "nomad_sim"
+"""All these tests are marked ``ci``, because no change of the exporter can break them."""
+
 STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
+
+GC_THRESHOLD = 50_000
+"""The new objects after which the garbage collector runs. With Python's 700, it takes a tenth of the time."""
 
 
 @pytest.fixture
@@ -54,6 +60,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Start with the slow tests, so that no worker waits for one at the end. A signal ends pure tests that hang."""
     items.sort(key=lambda item: item.get_closest_marker("slow") is None)
     for item in items:
+        if item.path.is_relative_to(SIMULATOR_TESTS):
+            item.add_marker(pytest.mark.ci)
         if item.path.is_relative_to(UNIT_TESTS) and not item.get_closest_marker("slow"):
             # They have no cleanup that could hang, and a thread for each test would take longer than most of them.
             item.add_marker(pytest.mark.timeout(method="signal"))
@@ -61,13 +69,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
-    """Keep the garbage collector from searching the collected tests, which takes 0.2 s each time."""
+    """Keep the garbage collector from searching the collected tests, which takes 0.2 s each time, and run it seldom."""
     gc.disable()
     try:
         return (yield)
     finally:
         gc.collect()
         gc.freeze()
+        gc.set_threshold(GC_THRESHOLD)
         gc.enable()
 
 

@@ -16,6 +16,11 @@ env:
   REGISTRY: ${{ vars.REGISTRY }}
 
 jobs:
+  full:
+    uses: ./.github/workflows/full.yml
+    permissions:
+      contents: read
+
   # Runs tools from an index, so it may write nothing.
   build:
     runs-on: ubuntu-24.04
@@ -75,7 +80,7 @@ jobs:
           path: dist
 
   push:
-    needs: build
+    needs: [build, full]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

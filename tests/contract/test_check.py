@@ -40,6 +40,8 @@ from tests.support.sim_cluster import serve_cluster, serve_cluster_manually
 from tests.support.sim_requests import with_clients
 from tests.support.waiting import PATIENCE, SHORTEST_DEADLINE, eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 BRIEF = ("--timeout", "500ms")
 """For checks in which the only agent hangs, so that nothing has to happen before the timeout."""
 

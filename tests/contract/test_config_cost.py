@@ -22,6 +22,8 @@ from nomad_exporter.nomad.client import tls, token_form
 from tests.support.settings import DEFAULTS
 from tests.support.work import work
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 SMALL, LARGE = 100, 1000
 MAX_GROWTH = 11.0
 """Maximum ratio of the work for a ``LARGE`` and for a ``SMALL`` file, which differ by a factor of 10."""

@@ -37,6 +37,8 @@ from tests.support.fleets import gossip, raft, self_answer
 from tests.support.pages import NOW, get, site_of
 from tests.support.work import work
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 SMALL, LARGE = 20, 200
 MAX_GROWTH = 11.0
 """Maximum ratio of the work for a ``LARGE`` and for a ``SMALL`` fleet, which differ by a factor of 10."""

@@ -27,6 +27,8 @@ from tests.support.guide import yaml_block
 from tests.support.sim_cluster import SimCluster, running_loop
 from tests.support.waiting import PATIENCE, eventually_equal
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 ROOT = Path(__file__).parents[2]
 STRANGER = "127.0.33.66"
 
@@ -125,6 +127,7 @@ def test_prometheus_scrapes_every_agent_as_documented(env, tmp_path):
 
 def test_example_is_valid(files, tmp_path):
     (tmp_path / "nomad-token").write_text("the-secret")
+    (tmp_path / "nomad-jobs-token").write_text("the-other-secret")
     (tmp_path / "d.yml").write_text(re.sub(r"(tls|secrets)/", "", (ROOT / "examples/discover.yml").read_text()))
 
     assert "the region of https://10.0.0.1:4646" in run("--config.check", f"--config.file={tmp_path}/d.yml").stdout

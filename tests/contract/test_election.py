@@ -17,6 +17,8 @@ from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = pytest.mark.full
+
 POLL_OPTIONS = ("--poll.interval", "200ms", "--poll.health-interval", "200ms")
 
 HEALTHY = (200, "ok")

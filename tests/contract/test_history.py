@@ -30,6 +30,8 @@ from tests.support.clusters import calm_cluster, followers, leader, pass_time
 from tests.support.pages import poll_wanted
 from tests.support.sim_requests import api_request
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 SECONDS = 4.0
 INTERVAL = 2.0
 """Seconds between two polls: short enough that autopilot does not remove a dead server before its restart."""

@@ -23,7 +23,7 @@ from tests.support.exporter import Exporter, running
 from tests.support.hostile import HOSTILE, USABLE, hostile_agents
 from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = pytest.mark.alone
+pytestmark = [pytest.mark.full, pytest.mark.alone]
 
 HEALTHY = {f"healthy {number}": "2.0.5/healthy/s1-follower" for number in range(20)}
 POLL = {"interval": "2s", "health_interval": "2s", "timeout": "1500ms"}

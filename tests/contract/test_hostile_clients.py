@@ -18,10 +18,10 @@ from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
 from tests.support.framing import odd_request, request_outcome
 from tests.support.hostile_clients import CLIENTS
-from tests.support.stopwatch import Stopwatch
+from tests.support.stopwatch import Stopwatch, within
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 MAX_SECONDS = 1.0
 """Maximum time of another client's request meanwhile, by a ``Stopwatch``."""
@@ -73,7 +73,8 @@ def test_request_in_odd_framing_is_answered_or_refused(exporter: Exporter) -> No
         request_outcome(address_of(exporter), odd_request(Random(seed), b"x" * 300))  # noqa: S311
 
 
-def test_hostile_clients_delay_no_other_client(exporter: Exporter) -> None:
+@within(MAX_SECONDS)
+def test_hostile_clients_delay_no_other_client(exporter: Exporter, max_seconds: float) -> None:
     before = descriptors(exporter)
     slowest = 0.0
     with ThreadPoolExecutor(len(CLIENTS)) as pool:
@@ -81,7 +82,7 @@ def test_hostile_clients_delay_no_other_client(exporter: Exporter) -> None:
         while not all(client.done() for client in running_clients):
             slowest = max(slowest, timed_request(exporter, "/-/healthy"))
 
-    assert slowest < MAX_SECONDS
+    assert slowest < max_seconds
     eventually(lambda: descriptors(exporter) <= before)
 
 
@@ -95,7 +96,8 @@ def test_hostile_clients_delay_no_other_client(exporter: Exporter) -> None:
     ],
     ids=["nothing", "half of a request", "a request whose response nobody reads", "a body that never comes"],
 )
-def test_crowd_of_connections_delays_no_other_client(exporter: Exporter, sent: bytes) -> None:
+@within(MAX_SECONDS)
+def test_crowd_of_connections_delays_no_other_client(exporter: Exporter, sent: bytes, max_seconds: float) -> None:
     before = descriptors(exporter)
     slowest = 0.0
     with contextlib.ExitStack() as stack:
@@ -107,5 +109,5 @@ def test_crowd_of_connections_delays_no_other_client(exporter: Exporter, sent: b
                 slowest = max(slowest, timed_request(exporter, "/metrics"))
         assert descriptors(exporter) <= before + MAX_CONNECTIONS
 
-    assert slowest < MAX_SECONDS
+    assert slowest < max_seconds
     eventually(lambda: descriptors(exporter) <= before)

@@ -17,11 +17,11 @@ from nomad_exporter.server.connection_limit import MAX_CONNECTIONS
 from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
 from tests.support.profiles import share
-from tests.support.stopwatch import Stopwatch
+from tests.support.stopwatch import Stopwatch, within
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import SERVER, write_credentials
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 MAX_SECONDS = 1.0
 """Maximum time of another client's request, by a ``Stopwatch``."""
@@ -55,7 +55,10 @@ def is_waiting(client: socket.socket) -> bool:
     "sent",
     share([pytest.param(b"\x16\x03\x01\x02\x00\x01", id="a part of the greeting"), pytest.param(b"", id="nothing")]),
 )
-def test_unfinished_handshakes_delay_no_other_client(exporter: Exporter, tmp_path: Path, sent: bytes) -> None:
+@within(MAX_SECONDS)
+def test_unfinished_handshakes_delay_no_other_client(
+    exporter: Exporter, tmp_path: Path, sent: bytes, max_seconds: float
+) -> None:
     url = urlsplit(exporter.url)
     before = open_files(exporter)
     with contextlib.ExitStack() as stack:
@@ -66,7 +69,7 @@ def test_unfinished_handshakes_delay_no_other_client(exporter: Exporter, tmp_pat
             if number % 40 == 0:
                 stopwatch = Stopwatch(exporter.process.pid)
                 assert requests.get(f"{exporter.url}/metrics", timeout=PATIENCE, verify=str(tmp_path / "ca.pem")).ok
-                assert stopwatch.seconds() < MAX_SECONDS
+                assert stopwatch.seconds() < max_seconds
                 assert is_waiting(client)
         assert open_files(exporter) <= before + MAX_CONNECTIONS
         eventually(lambda: open_files(exporter) < before + 10)  # The clients are still there.

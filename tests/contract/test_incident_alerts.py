@@ -20,6 +20,7 @@ from tests.system.test_exporter_alerts import EXPORTER_ALERTS
 from tools.rules import FILES, load_alerts
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.slow,  # Hours of simulated time.
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
 ]
@@ -61,7 +62,7 @@ COURSES = {
     "deployment-fails": Course(4, 7),
     "job-does-not-fit": Course(17, 7),
     "task-crashes": Course(12, 65, ("NomadDeploymentFailed", "NomadJobDown")),
-    "task-out-of-memory": Course(2, 65),
+    "task-out-of-memory": Course(2, 70),
     "telemetry-filtered": Course(20, 2),
 }
 

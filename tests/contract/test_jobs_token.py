@@ -23,6 +23,8 @@ from tests.support.exporter import running
 from tests.support.sim_cluster import SimCluster, running_loop
 from tests.support.waiting import eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 TOKEN = "11111111-70ce-4aaa-bbbb-0123456789ab"
 JOBS_TOKEN = "22222222-70ce-4aaa-bbbb-0123456789ab"
 RENEWED_TOKEN = "33333333-70ce-4aaa-bbbb-0123456789ab"

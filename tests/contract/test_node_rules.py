@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.node_series import Client, Exporter, Samples, over_time
+from tests.support.profiles import share
 from tests.support.rule_cases import CRITICAL, WARNING
 from tests.support.rule_tests import START, Firing, RuleTest, Series, alert_texts
 
@@ -282,16 +283,11 @@ STORIES = [
     ),
 ]
 
-TESTS = {
-    test.name: test
-    for test in (
-        *(
-            RuleTest(name, incident(*fleet), {START + 3: {}, LATER: firing})
-            for name, (fleet, firing) in OUTCOMES.items()
-        ),
-        *STORIES,
-    )
-}
+INCIDENTS = [
+    RuleTest(name, incident(*fleet), {START + 3: {}, LATER: firing}) for name, (fleet, firing) in OUTCOMES.items()
+]
+
+TESTS = {test.name: test for test in share([*INCIDENTS, *STORIES])}
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -27,6 +27,8 @@ from tests.support.sentences import (
 )
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 SERVER = "2.0.5/healthy/s1-follower"
 
 

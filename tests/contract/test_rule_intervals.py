@@ -19,7 +19,7 @@ from tests.support.rule_cases import CRITICAL
 from tests.support.rule_tests import Firing, RuleTest, Segment, Series, run_rule_tests
 from tools.rules import RULES
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.ci, pytest.mark.slow, pytest.mark.timeout(600)]
 
 ALERT = "NomadQuorumLost"
 QUORUM_LOST: Firing = {(ALERT, CRITICAL): 1}

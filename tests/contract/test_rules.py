@@ -336,7 +336,7 @@ WHOLE = [
 TESTS = {test.name: test for test in share((*chain.from_iterable(map(situations, CASES)), *WHOLE))}
 
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize("name", TESTS)

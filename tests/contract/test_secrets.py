@@ -16,6 +16,8 @@ from tests.support.exporter import Exporter, run, running
 from tests.support.recordings import situation
 from tests.support.waiting import eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 TOKEN = "5ecret00-70ce-4aaa-bbbb-0123456789ab"
 PASSWORD = "passw0rd-of-the-proxy"
 LICENCE = "02MV4UU43BK5HGYYTOJZWFQMTMNNEWU33J"

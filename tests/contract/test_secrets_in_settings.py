@@ -21,6 +21,8 @@ from tests.support.exporter import running
 from tests.support.waiting import eventually
 from tests.support.web_files import write_credentials
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 MARKER = "5ecret"
 
 PATHS = {"token": f"hvs.{MARKER}-70ce", "path": f"secrets/{MARKER}", "long": MARKER * 100, "hash": f"$2y$10${MARKER}"}

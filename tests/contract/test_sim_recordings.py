@@ -19,6 +19,8 @@ from tests.support.clusters import raft_of
 from tests.support.comparing import Recording, TimedResponse, compare, differences, recordings
 from tests.support.scenarios import SEEDS, find_seed, member_of, play_scenario
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 
 @dataclass(frozen=True, slots=True)
 class Known:

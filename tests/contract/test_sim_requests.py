@@ -29,6 +29,8 @@ from tests.support.sim_cluster import SimCluster, serve_cluster
 from tests.support.sim_requests import MANAGER, MONITOR
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 AGE_SECONDS, SETTLE_SECONDS = 120.0, 30.0
 """Age of a cluster, and the time that it takes to settle. The first request advances it to the present."""
 

@@ -17,10 +17,10 @@ import pytest
 from tests.support.agents import RecordedAgent, Script, refusing, scripted
 from tests.support.exporter import Exporter, command, environment, running
 from tests.support.namespaces import require_unshare
-from tests.support.stopwatch import Stopwatch
+from tests.support.stopwatch import Stopwatch, within
 from tests.support.waiting import PATIENCE, eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 MAX_SECONDS = 2.0
 """Maximum time from the signal to the exit, by a ``Stopwatch``."""
@@ -103,7 +103,8 @@ def has_exited(pid: int) -> bool:
     [idle, while_polls_hang, while_handshakes_hang, during_a_slow_download],
     ids=lambda s: str(s.__name__),
 )
-def test_signal_stops_the_exporter(exporter_while: RunningExporter, number: signal.Signals) -> None:
+@within(MAX_SECONDS)
+def test_signal_stops_the_exporter(exporter_while: RunningExporter, number: signal.Signals, max_seconds: float) -> None:
     with exporter_while() as exporter:
         stopwatch = Stopwatch(exporter.process.pid)
         exporter.process.send_signal(number)
@@ -111,7 +112,7 @@ def test_signal_stops_the_exporter(exporter_while: RunningExporter, number: sign
         seconds = stopwatch.seconds()
 
     assert exporter.process.returncode == 0
-    assert seconds < MAX_SECONDS
+    assert seconds < max_seconds
     assert not [line for line in exporter.log if "Traceback" in line or "level=error" in line]
 
 

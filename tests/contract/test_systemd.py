@@ -21,6 +21,8 @@ from tests.support.exporter import command, environment, running, send
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 UNIT = Path(__file__).parents[2] / "deploy/systemd/nomad-exporter.service"
 
 MAX_EXPOSURE = 20

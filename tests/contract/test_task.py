@@ -19,6 +19,8 @@ from tests.support.agents import RecordedAgent
 from tests.support.exporter import run, running
 from tests.support.waiting import eventually
 
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
+
 
 class UnixAgent(RecordedAgent):
     """A recorded agent that also listens on a Unix socket, as a Nomad agent does for the tasks of its node."""

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+import pytest
 from uvicorn import Config
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from uvicorn.server import ServerState
@@ -22,6 +23,8 @@ from tests.support.exporter import Exporter, running
 from tests.support.sim_cluster import running_loop
 from tests.support.sim_requests import MONITOR, api_with_acl
 from tests.support.waiting import eventually
+
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 RENEWED = "00000000-0000-4000-8000-000000000004"
 """The token of the renewed identity."""

@@ -21,7 +21,7 @@ from tests.support.exporter import Exporter, run, running
 from tests.support.waiting import PATIENCE, eventually
 from tests.support.web_files import HASH, PASSWORD, write_credentials
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.ci, pytest.mark.slow]
 
 WEB_FILE = f"""
 tls_server_config:

@@ -10,7 +10,7 @@ from tests.support.rule_tests import START, RuleTest, alert_texts, begun, change
 from tests.support.telemetry import METRIC, NOT_RECORDED, recorded_labels, scraped
 from tools.rules import WORKLOAD_RULES, load_alerts
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 LONG = 120
 """Minutes: to the end of any test."""

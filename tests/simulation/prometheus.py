@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
@@ -14,7 +12,7 @@ from pathlib import Path
 from tests.simulation.datacenter import Datacenter, NoListener
 from tests.support import sim_requests
 from tests.support.alertmanager import Labels
-from tests.support.real_tools import require_tool
+from tests.support.rule_tests import promtool_test_rules
 
 Timeline = Mapping[int, Sequence[Labels]]
 """The alerts in each minute that has any."""
@@ -97,8 +95,7 @@ class SimulatedPrometheus:
         file = folder / "test.yml"
         content = {"rule_files": [str(each) for each in rule_files], "evaluation_interval": "1m", "tests": [test]}
         file.write_text(json.dumps(content))
-        command = [require_tool("promtool"), "test", "rules", str(file)]
-        done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GOMAXPROCS": "1"})
+        done = promtool_test_rules(file)
         output = done.stdout + done.stderr
         assert done.returncode == 0 or (_RESULT.search(output) and " err: " not in output), output
         return output

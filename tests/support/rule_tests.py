@@ -97,11 +97,18 @@ def _run_promtool(
             {"rule_files": [str(rules)], "evaluation_interval": interval, "group_eval_order": order, "tests": [test]}
         )
     )
+    done = promtool_test_rules(file)
+    return done.returncode == 0, done.stdout + done.stderr
+
+
+def promtool_test_rules(file: Path) -> subprocess.CompletedProcess[str]:
+    """Run the unit tests of rules in a file, and return the exit code and the output of promtool."""
     # promtool computes for a minute, so GOMAXPROCS leaves the other cores to the tests beside it.
     # Do not lower its priority: on a busy machine it would then get too little CPU time to finish.
+    # GOGC trades memory for fewer garbage collections.
+    environment = {**os.environ, "GOMAXPROCS": "1", "GOGC": "400"}
     command = [require_tool("promtool"), "test", "rules", str(file)]
-    done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GOMAXPROCS": "1"})
-    return done.returncode == 0, done.stdout + done.stderr
+    return subprocess.run(command, capture_output=True, text=True, env=environment)
 
 
 def _in_world(key: str, world: str) -> str:

@@ -6,6 +6,19 @@ import threading
 import time
 from pathlib import Path
 
+import pytest
+
+from tests.support.waiting import SHORTEST_DEADLINE
+
+
+def within(seconds: float) -> pytest.MarkDecorator:
+    """Run a test with two values of ``max_seconds``: a few seconds for every change, and ``seconds`` in .ci/full.
+
+    A stopwatch cannot leave out a pause of the whole machine, so a short limit needs an idle machine.
+    """
+    strict = pytest.param(seconds, marks=[pytest.mark.full, pytest.mark.alone])
+    return pytest.mark.parametrize("max_seconds", [SHORTEST_DEADLINE, strict])
+
 
 class Stopwatch:
     """Measures the seconds that a process takes for something, without the time that other processes take from it.

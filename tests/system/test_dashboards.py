@@ -23,7 +23,7 @@ from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
 # All tests wait for the incidents, during which polls have less than a second.
-pytestmark = [pytest.mark.alone, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 
 INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 

@@ -11,6 +11,8 @@ from tests.support.demo import Demo, running_demo
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def demo() -> Iterator[Demo]:

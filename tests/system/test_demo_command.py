@@ -18,6 +18,8 @@ from tests.support.demo import FREE_PORTS, PATIENT_POLLS, running_demo
 from tests.support.exporter import command, environment, run
 from tests.support.waiting import PATIENCE, eventually
 
+pytestmark = pytest.mark.slow
+
 OTHER_PORTS = ("--port", "20000", "--control-port", "20001", "--exporter-port", "20002", "--prometheus-port", "20003")
 """Ports that are not checked before certificates are issued, unlike free ports."""
 

@@ -25,7 +25,7 @@ from tests.support.prometheus import Prometheus, scraping
 from tests.support.real_tools import require_tool
 from tests.support.waiting import LONG_INTERVAL, eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.slow, pytest.mark.timeout(600)]
 
 SPEED = 100.0
 """How much faster the alerts are than in production."""

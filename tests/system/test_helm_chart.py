@@ -30,6 +30,8 @@ from tests.support.helm import (
 from tests.support.real_tools import require_tool
 from tools.rules import FILES
 
+pytestmark = pytest.mark.slow
+
 AGENTS = [{"name": "server-1", "address": "https://10.0.0.1:4646"}, {"address": "https://10.0.0.2:4646"}]
 FLEET: dict[str, Any] = {"config": {"agents": AGENTS}}
 
@@ -177,6 +179,13 @@ def test_pods_are_restricted() -> None:
             "readOnlyRootFilesystem": True,
         }
         assert not any("subPath" in mount for mount in container["volumeMounts"])
+
+
+def test_probes_ask_about_the_exporter_and_not_about_its_agents() -> None:
+    [container] = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"]
+
+    assert container["livenessProbe"]["httpGet"]["path"] == "/-/healthy"
+    assert container["readinessProbe"]["httpGet"]["path"] == "/-/ready"
 
 
 def test_hanging_exporter_is_replaced_soon() -> None:

@@ -21,7 +21,7 @@ from tests.support.incident_checks import Findings, Names, Observation, compare_
 from tests.support.scraping import Page
 from tests.support.waiting import LONG_INTERVAL, PATIENCE, eventually, eventually_equal
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.slow, pytest.mark.timeout(600)]
 
 WITH_TLS = [name for name, incident in INCIDENTS.items() if incident.requirements.tls]
 """The incidents that the simulation cannot play."""

@@ -188,6 +188,7 @@ def running_sidecar(demo: Demo, name: str, found: list[Manifest]) -> Iterator[Ex
         yield exporter
 
 
+@pytest.mark.full
 @pytest.mark.slow
 @pytest.mark.parametrize(("found", "options"), [(PLAIN, ()), (TLS, ("--verify-https-client",))], ids=["plain", "TLS"])
 @pytest.mark.alone
@@ -231,6 +232,7 @@ def test_missing_or_hanging_exporter_restarts_no_server() -> None:
         assert is_live(exporter.getsockname()[1])
 
 
+@pytest.mark.full
 @pytest.mark.slow
 def test_only_a_dead_server_is_restarted() -> None:
     with running_demo("--clients=0") as demo, running_sidecar(demo, "s1", PLAIN) as exporter:
@@ -329,6 +331,7 @@ def refusals(exporter: Exporter) -> int:
     return sum(map(int, re.findall(r'http_requests_total{path="/health/quorum",code="503"} (\d+)', page)))
 
 
+@pytest.mark.full
 @pytest.mark.slow
 def test_stop_waits_while_another_server_hangs(tmp_path: Path) -> None:
     with (

@@ -58,6 +58,7 @@ def run_in_copy(folder: Path, commands: str) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=100).stdout
 
 
+@pytest.mark.full
 def test_zipapp_runs_with_a_read_only_home(tmp_path: Path) -> None:
     command = [SYSTEM_PYTHON, str(built("nomad-exporter-{}-linux-*.pyz")), "check", "live"]
     with RecordedAgent("2.0.5/healthy/c1-client") as agent:
@@ -88,6 +89,7 @@ def assert_writes_setup_files(directory: Path, program: Path) -> None:
     assert [name for name in names if (directory / name).read_bytes() != (originals / name).read_bytes()] == []
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("version", SUPPORTED)
 def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None:
     # The deb and the rpm have the same library. -S: without the packages of that Python.
@@ -96,7 +98,7 @@ def test_zipapp_monitors_with_every_python(version: str, tmp_path: Path) -> None
     assert_monitors(python, "-S", built("nomad-exporter-{}-linux-*.pyz"), SHIV_ROOT=str(tmp_path))
 
 
-@pytest.mark.parametrize("source", ["wheel", "git"])
+@pytest.mark.parametrize("source", ["wheel", pytest.param("git", marks=pytest.mark.full)])
 def test_installation_by_pip_monitors(source: str, tmp_path: Path) -> None:
     sources = {"wheel": built("nomad_exporter-{}-*.whl"), "git": f"git+{ROOT.as_uri()}"}
     venv.create(tmp_path, symlinks=True)
@@ -110,11 +112,13 @@ def test_installation_by_pip_monitors(source: str, tmp_path: Path) -> None:
     assert_writes_setup_files(tmp_path / "setup", tmp_path / "bin/nomad-exporter")
 
 
+@pytest.mark.full
 def test_library_has_what_the_demo_needs_for_tls() -> None:
     with zipfile.ZipFile(built("nomad-exporter-{}-linux-*.pyz")) as zipapp:
         assert "site-packages/trustme/__init__.py" in zipapp.namelist()
 
 
+@pytest.mark.full
 def test_library_is_smaller_than_40_megabytes() -> None:
     require_tool("strip")
     with zipfile.ZipFile(built("nomad-exporter-{}-linux-*.pyz")) as zipapp:
@@ -127,6 +131,7 @@ PACKAGES = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("pattern", "install", "remove"), PACKAGES.values(), ids=PACKAGES)
 def test_package_runs_after_an_upgrade_and_leaves_nothing(
     pattern: str, install: str, remove: str, tmp_path: Path
@@ -155,6 +160,7 @@ MANUALS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("pattern", "unpack", "folder"), MANUALS.values(), ids=MANUALS)
 def test_links_of_installed_documents_lead_somewhere(pattern: str, unpack: str, folder: str, tmp_path: Path) -> None:
     require_tool(unpack.split()[0])
@@ -168,6 +174,7 @@ def test_links_of_installed_documents_lead_somewhere(pattern: str, unpack: str, 
     assert [target for target in targets if not target.exists()] == [], "add them to nfpm.yaml and MANIFEST.in"
 
 
+@pytest.mark.full
 def test_package_has_a_man_page_and_completion_for_three_shells() -> None:
     files = subprocess.check_output(
         [require_tool("dpkg-deb"), "--contents", built("nomad-exporter_{}_*.deb")], text=True

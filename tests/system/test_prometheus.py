@@ -25,6 +25,8 @@ from tests.support.queries import AGENT_TO_MEMBER, LEADER_TO_MEMBER, MEMBER_TO_R
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
 
+pytestmark = pytest.mark.slow
+
 SITUATIONS = {
     "s1": "2.0.5/rejoined-nonvoter/s1-leader",
     "s2": "2.0.5/rejoined-nonvoter/s2-nonvoter",
@@ -228,6 +230,7 @@ def test_odd_names_are_stored_as_printable_text(scraped: Scraped) -> None:
     assert [name for name, _ in rows] == sorted(map(printable, ODD_NAMES))
 
 
+@pytest.mark.full
 def test_frozen_agent_is_down_and_its_values_expire(tmp_path: Path) -> None:
     require_tool("prometheus")
     intervals = ("--poll.interval", "250ms", "--poll.health-interval", "250ms", "--poll.max-age", "2s")

@@ -11,7 +11,7 @@ from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually, eventually_equal
 
-pytestmark = [pytest.mark.alone, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 
 QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
 

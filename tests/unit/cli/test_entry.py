@@ -505,6 +505,7 @@ def test_help_names_documentation(name: str, capsys: pytest.CaptureFixture[str])
     assert "\n  Documentation: README.md and docs/ " in capsys.readouterr().out
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_help_has_one_line_per_option_in_120_columns() -> None:
     ended = run("--help", env={"COLUMNS": "120"})
@@ -515,6 +516,7 @@ def test_help_has_one_line_per_option_in_120_columns() -> None:
     assert [line for line in lines if line.startswith(" " * 10)] == [], "a text continues in the next line"
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_help_fits_in_width_of_terminal() -> None:
     ended = run("--help", env={"COLUMNS": "100"})
@@ -523,6 +525,7 @@ def test_help_fits_in_width_of_terminal() -> None:
     assert max(map(len, ended.stdout.splitlines())) <= 100
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_command_prints_version() -> None:
     ended = run("--version")
@@ -531,6 +534,7 @@ def test_command_prints_version() -> None:
     assert __version__ in only_line(ended.stdout)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_wrong_setting_is_one_line_and_exit_code_2() -> None:
     ended = run("--poll.interval", "soon\nor later")
@@ -539,6 +543,7 @@ def test_wrong_setting_is_one_line_and_exit_code_2() -> None:
     assert only_line(ended.stderr).startswith("nomad-exporter: --poll.interval must be a duration ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_conflicting_settings_are_one_line_and_exit_code_2() -> None:
     ended = run("--poll.timeout", "10s")
@@ -547,6 +552,7 @@ def test_conflicting_settings_are_one_line_and_exit_code_2() -> None:
     assert only_line(ended.stderr).startswith("nomad-exporter: --poll.timeout 10s exceeds 80 % of ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_config_check_reads_credential_files() -> None:
     ended = run("--config.check", "--nomad.agent-name", "n1", "--nomad.token-file", "/no/such/token")
@@ -557,6 +563,7 @@ def test_config_check_reads_credential_files() -> None:
     )
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_port_in_use_is_one_line_and_exit_code_2() -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
@@ -568,6 +575,7 @@ def test_port_in_use_is_one_line_and_exit_code_2() -> None:
     assert line.startswith(f"nomad-exporter: --web.listen-address {address}: Address already in use")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_port_in_use_names_variable() -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
@@ -578,6 +586,7 @@ def test_port_in_use_names_variable() -> None:
     assert only_line(ended.stderr).startswith(f"nomad-exporter: NOMAD_EXPORTER_WEB_LISTEN_ADDRESS {address}: ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_unix_socket_in_use_is_refused_and_kept(tmp_path: Path) -> None:
     path = str(tmp_path / "socket")
@@ -589,6 +598,7 @@ def test_unix_socket_in_use_is_refused_and_kept(tmp_path: Path) -> None:
     assert only_line(ended.stderr) == (f"nomad-exporter: --web.listen-address unix:{path}: Address already in use")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("arguments", [[], ["--nomad.agent-name", "check"]], ids=["default", "named-check"])
 @pytest.mark.parametrize("number", ["SIGTERM", "SIGINT"])
@@ -605,6 +615,7 @@ def test_signal_during_start_exits_cleanly(number: str, arguments: list[str]) ->
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, b"", b"")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_ends_check_without_a_result(number: signal.Signals) -> None:
@@ -628,6 +639,7 @@ def test_error_masks_password_in_invalid_url(address: str, monkeypatch: pytest.M
     assert "hidden-1" not in line
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_invalid_listen_host_is_one_line_and_exit_code_2() -> None:
     ended = run("--web.listen-address", "nomad..example.org:9441")
@@ -644,6 +656,7 @@ def test_switch_with_empty_variable_is_off(load: LoadArguments, monkeypatch: pyt
     assert agent.tls.skip_verify is False
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_options_before_command_are_those_of_the_command() -> None:
     before = run("--nomad.address", "http://127.0.0.1:1", "--nomad.agent-name", "a", "check", "live")
@@ -653,6 +666,7 @@ def test_options_before_command_are_those_of_the_command() -> None:
     assert before.stdout.startswith("CRITICAL a live: ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "code", "line"),
@@ -670,6 +684,7 @@ def test_option_that_command_lacks_is_refused(arguments: list[str], code: int, l
     assert only_line(ended.stderr) == f"nomad-exporter: {line}"
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_value_that_equals_a_command_selects_no_command() -> None:
     ended = run("--nomad.agent-name", "check", "--poll.interval", "3")
@@ -678,6 +693,7 @@ def test_value_that_equals_a_command_selects_no_command() -> None:
     assert only_line(ended.stderr).startswith("nomad-exporter: --poll.interval must be a duration ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", [["--help"], ["check", "--help"], ["--version"]], ids=" ".join)
 def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> None:
@@ -702,6 +718,7 @@ def test_help_imports_no_other_command_and_nothing_heavy(flags: list[str]) -> No
     assert ("nomad_exporter.cli.check.command" in ended.stderr.split()) == ("check" in flags)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_command_ignores_settings_that_it_does_not_read() -> None:
     ended = run("demo", "--help", env={"NOMAD_ADDR": "nowhere"})
@@ -717,6 +734,7 @@ def test_help_lists_commands(name: str, capsys: pytest.CaptureFixture[str]) -> N
     assert re.search(rf"^  {name}  +[A-Z].*\.$", capsys.readouterr().out, re.MULTILINE)
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("patched", "arguments", "code"),
@@ -740,6 +758,7 @@ def test_internal_error_is_one_line(patched: str, arguments: list[str], code: in
     assert only_line(ended.stderr).startswith(f"nomad-exporter: {INTERNAL_ERROR}: KeyError in ")
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("value", ["/no/such/directory", "1"])
 def test_variables_of_libraries_have_no_effect(value: str) -> None:
@@ -750,6 +769,7 @@ def test_variables_of_libraries_have_no_effect(value: str) -> None:
     assert 'nomad_exporter_build_info{version="' in page
 
 
+@pytest.mark.ci
 @pytest.mark.slow
 def test_metrics_of_the_exporter_leave_no_files(tmp_path: Path) -> None:
     with running(env={"PROMETHEUS_MULTIPROC_DIR": str(tmp_path)}) as exporter:

@@ -9,6 +9,7 @@ import pytest
 from tests.simulation.generate import generate
 from tests.simulation.history import History, Layout, Step
 from tests.simulation.play import play
+from tests.support.profiles import share
 
 pytestmark = [
     pytest.mark.slow,  # Hours of simulated time.
@@ -174,13 +175,13 @@ def test_every_verdict_is_yes_in_a_healthy_cluster(layout: Layout) -> None:
     assert outcome.has_recovered
 
 
-@pytest.mark.parametrize("name", REGRESSIONS)
+@pytest.mark.parametrize("name", share(REGRESSIONS))
 def test_history_that_once_failed_keeps_the_invariants(name: str) -> None:
     if violation := play(REGRESSIONS[name]).violation:
         raise violation
 
 
-@pytest.mark.parametrize("number", range(GENERATED))
+@pytest.mark.parametrize("number", share(range(GENERATED)))
 def test_random_history_keeps_the_invariants(number: int) -> None:
     if violation := play(generate(number)).violation:
         violation.add_note(f"To shrink it and to see the exporter's log: make simulate REPLAY={number}")

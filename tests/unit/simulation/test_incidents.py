@@ -11,6 +11,7 @@ from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.expectations import kill, not_yet_voter
 from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
 from tests.simulation.incidents.play import play_incident
+from tests.support.profiles import share
 
 pytestmark = [
     pytest.mark.slow,  # An hour of simulated time.
@@ -21,7 +22,7 @@ WITHOUT_TLS = [name for name, incident in INCIDENTS.items() if not incident.requ
 """The simulation has no TLS. tests/system/test_incidents.py plays the other incidents."""
 
 
-@pytest.mark.parametrize("name", WITHOUT_TLS)
+@pytest.mark.parametrize("name", share(WITHOUT_TLS))
 def test_exporter_meets_expectations_of_incident(name: str, tmp_path: Path) -> None:
     play_incident(INCIDENTS[name], tmp_path)
 

@@ -13,6 +13,7 @@ from nomad_sim.api.acl import MONITORING
 from nomad_sim.api.jobs.bodies import SECRET
 from nomad_sim.model.jobs.catalogue import TOO_BIG
 from tests.simulation.jobs import COUNTS_TOKEN, SHOP_TOKEN, ClusterWithJobs, Watcher
+from tests.support.profiles import share
 from tests.support.scraping import QUESTIONS
 from tests.support.sim_requests import JOB_READER, MONITOR, UNKNOWN_TOKEN
 
@@ -95,7 +96,7 @@ def agent_verdicts(exporter: Watcher) -> set[int]:
     return {exporter.get(f"/health/{question}?agent={agent}")[0] for agent in agents for question in QUESTIONS}
 
 
-@pytest.mark.parametrize("name", SITUATIONS)
+@pytest.mark.parametrize("name", share(SITUATIONS))
 def test_situation_has_its_states_whenever_the_exporter_starts(world: ClusterWithJobs, name: str) -> None:
     situation = SITUATIONS[name]
     core = {**HEALTHY, **situation.with_core}

@@ -12,6 +12,7 @@ from tests.simulation.fleet.play import POOL, Alert, Outcome, play
 from tools.rules import FILES
 
 pytestmark = [
+    pytest.mark.ci,
     pytest.mark.slow,
     pytest.mark.timeout(600),
     pytest.mark.no_cover,  # Coverage does not follow greenlets.
