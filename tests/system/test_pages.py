@@ -31,7 +31,9 @@ MARKUP = "<img src=x onerror=alert(1)>"
 def demo() -> Iterator[Demo]:
     """Run a cluster that has lost its quorum."""
     with running_demo("--pace", "10") as started:
-        started.run_incident("quorum-lost/1")
+        # An exporter that has never seen the voters can report only that there is no leader.
+        eventually(lambda: started.get(f"{started.exporter}/health/quorum").ok)
+        eventually(lambda: started.run_incident("quorum-lost/1").ok)  # Refused during an election.
         eventually(lambda: "quorum_lost" in started.get(f"{started.exporter}/").text)
         yield started
 
