@@ -9,7 +9,7 @@ defaults:
   # File with the ACL token; it needs deploy/nomad/policy.hcl. A changed file is read again.
   token_file: secrets/nomad-token
   # File with the token for jobs; it needs deploy/nomad/jobs-policy.hcl. Only servers receive it.
-  #jobs_token_file: secrets/nomad-jobs-token
+  jobs_token_file: secrets/nomad-jobs-token
   # CA certificates to verify the agents' certificates, for https addresses.
   ca_file: tls/nomad-agent-ca.pem
   # Client certificate, required if the agents set verify_https_client. Made by: nomad tls cert create -cli
@@ -45,10 +45,11 @@ agents:
     role: client
     region: global
 
-  # An agent of another cluster. Its token replaces the default token file and the default jobs token.
+  # An agent of another cluster. Its token replaces both default tokens, so it names its jobs token, too.
   - name: lab
     address: http://127.0.0.1:44646
     token: 3f1e2d4c-0000-4000-8000-000000000000
+    jobs_token_file: secrets/lab-jobs-token
     cluster: lab
 
 poll:

@@ -1,6 +1,6 @@
 # Runs an exporter on every client. Each exporter monitors the agent of its own node.
 # If your cluster has ACLs, attach the read-only policy to this job first:
-#   nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter policy.hcl
+#   nomad acl policy apply -namespace default -job nomad-exporter nomad-exporter-nodes policy.hcl
 
 variable "image" {
   description = "Image of the exporter, for example registry.example.org/nomad-exporter:VERSION"
