@@ -52,6 +52,10 @@ class Prometheus:
         """Return the labels of the alerts that are firing."""
         return [alert["labels"] for alert in self.get("alerts")["alerts"] if alert["state"] == "firing"]
 
+    def firing_names(self) -> set[str]:
+        """Return the names of the alerts that are firing."""
+        return {alert["alertname"] for alert in self.firing()}
+
     def scrapes(self) -> list[dict[float, bool]]:
         """Return for each target whether each of its scrapes succeeded, by the Unix time of the scrape."""
         targets = self.get("query", query="up[1h]")["result"]

@@ -42,13 +42,10 @@ def test_alerts_fire_and_end(demo, name):
     incident = INCIDENTS[name]
     prometheus = Prometheus(demo.prometheus, Path(), 1)
 
-    def firing():
-        return {alert["alertname"] for alert in prometheus.firing()}
-
-    eventually(lambda: prometheus.query(HEALTHY) and not firing(), LONGEST, LONG_INTERVAL)
+    eventually(lambda: prometheus.query(HEALTHY) and not prometheus.firing_names(), LONGEST, LONG_INTERVAL)
     eventually(lambda: demo.run_incident(f"{name}/1").ok)  # Refused until the cluster is healthy.
-    eventually(lambda: firing() >= set(incident.alerts), LONGEST, LONG_INTERVAL)
+    eventually(lambda: prometheus.firing_names() >= set(incident.alerts), LONGEST, LONG_INTERVAL)
 
     for number in range(2, len(incident.steps) + 1):
         assert demo.run_incident(f"{name}/{number}").ok
-    eventually(lambda: firing().isdisjoint(incident.alerts), LONGEST, LONG_INTERVAL)
+    eventually(lambda: prometheus.firing_names().isdisjoint(incident.alerts), LONGEST, LONG_INTERVAL)

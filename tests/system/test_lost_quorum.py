@@ -44,14 +44,10 @@ def lost_quorum(demo, alertmanager, tmp_path_factory):
     folder = tmp_path_factory.mktemp("prometheus")
     rules = speed_up(production_rules(), SPEED)
     with prometheus.scraping([demo.exporter], folder, rules, SCRAPE_INTERVAL, alertmanager.url) as watching:
-
-        def firing():
-            return {alert["alertname"] for alert in watching.firing()}
-
         eventually(lambda: watching.query("nomad:cluster_failure_tolerance:best == 1"), LONGEST, LONG_INTERVAL)
-        assert firing() == set()
+        assert watching.firing_names() == set()
         assert demo.run_incident("quorum-lost/1").ok
-        eventually(lambda: firing() >= {"NomadQuorumLost", "NomadNoLeader"}, LONGEST, LONG_INTERVAL)
+        eventually(lambda: watching.firing_names() >= {"NomadQuorumLost", "NomadNoLeader"}, LONGEST, LONG_INTERVAL)
         yield
 
 
