@@ -23,7 +23,7 @@ SIMULATOR_TESTS = UNIT_TESTS / "nomad_sim"
 STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
 GC_THRESHOLD = 50_000
-"""The new objects after which the garbage collector runs. With Python's 700, it takes a tenth of the time."""
+"""How many new objects start a garbage collection. With Python's default of 700, that takes 10 % of the tests' time."""
 
 
 @pytest.fixture

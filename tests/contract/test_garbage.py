@@ -27,9 +27,9 @@ SITE = site_of(fleet(*(f"a{number}" for number in range(AGENTS))))
 
 @pytest.fixture(autouse=True)
 def only_our_garbage() -> Iterator[None]:
-    """Keep the garbage until ``garbage_of`` counts it. Spare each count the search through what earlier tests keep."""
+    """Keep the garbage until ``garbage_of`` counts it."""
     gc.disable()
-    gc.freeze()
+    gc.freeze()  # Otherwise each count would search all objects that earlier tests have kept.
     yield
     gc.enable()
 

@@ -10,7 +10,7 @@ PATIENCE = 20.0
 """The maximum seconds that a test waits for something that normally takes a fraction of a second."""
 
 SHORTEST_DEADLINE = 4.0
-"""The seconds of a real timeout that a test waits for, if something else has to happen before that timeout.
+"""The shortest real timeout, in seconds, within which a test may expect something to happen.
 
 A busy machine can pause a test at any moment, so a shorter deadline would be missed now and then.
 """

@@ -23,7 +23,10 @@ TIMING = Timing(
     gossip_interval=2.0,
     scheduler_interval=2.0,
 )
-"""The servers talk less often than Nomad's, which saves half of the time. No alert depends on single seconds."""
+"""The simulated servers exchange messages less often than real ones, which halves the time of a simulation.
+
+An election then takes a few seconds longer, but the alerts are evaluated only once a minute.
+"""
 
 
 def play_for_alerts(
