@@ -6,6 +6,7 @@ from typing import Any
 
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.config.model import build_config
+from nomad_exporter.jobs.read.source import JOBS
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
@@ -13,7 +14,6 @@ from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.nomad.sources import SOURCES, Source
-from nomad_exporter.regions.jobs.source import JOBS
 from tests.support.settings import settings
 
 _SUBJECTS = subjects(build_config(settings(), agents=()))

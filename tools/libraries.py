@@ -44,7 +44,7 @@ TESTS = (
     "tests/unit/nomad",
     "tests/contract/test_recordings.py",
     # croniter
-    "tests/unit/verdicts/jobs/test_cron.py",
+    "tests/unit/jobs/judge/test_cron.py",
     # jinja2 and prometheus_client
     "tests/unit/web",
     "tests/unit/metrics/test_self_metrics.py",

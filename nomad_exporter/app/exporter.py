@@ -19,10 +19,10 @@ from nomad_exporter.app.subjects import subjects
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit, warn_of_required_restart
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.limits import BURST_SECONDS
 from nomad_exporter.changes.log import CHECK_SECONDS, ChangeLog
 from nomad_exporter.changes.node_differences import KnownNodes
+from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
@@ -30,23 +30,23 @@ from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CH
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
+from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
 from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.server.uvicorn import CallSoon
-from nomad_exporter.verdicts.jobs.region import RegionJobs
 from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5
@@ -305,8 +305,8 @@ class Exporter:
     def _build_site(self, config: Config) -> Site:
         return Site(
             self._agents,
-            self.self_metrics,
             config.thresholds,
+            self_metrics=self.self_metrics,
             regions=self._regions,
             reload=self.request_reload if config.enable_lifecycle else None,
             recent_events=self._change_log.recent_events,

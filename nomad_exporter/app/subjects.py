@@ -11,20 +11,20 @@ from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.node_names import node_names
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.source import JOBS, JobOptions, jobs_poll
 from nomad_exporter.metrics.families.jobs import job_metrics
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.read.model import Nodes, with_names
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources.source import Poll
-from nomad_exporter.regions.jobs.model import Jobs
-from nomad_exporter.regions.jobs.source import JOBS, JobOptions, jobs_poll
 from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.nodes.history_source import read_nodes
-from nomad_exporter.regions.nodes.model import Nodes, with_names
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.regions.subject import Subject
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
-from nomad_exporter.verdicts.nodes.judge import judge_nodes
 
 FindNodes = Callable[[RegionKey], Listing[Nodes] | None]
 """Returns the newest listing of the nodes of a region."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from nomad_exporter.changes.events import ClusterEvent, Conflict, VerdictEvent, Voters
-from nomad_exporter.changes.fleet_state import FleetState, KnownAgents, KnownCluster, KnownClusters, known_about
+from nomad_exporter.conclusions.fleet_state import FleetState, KnownAgents, KnownCluster, KnownClusters, known_about
 from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.changes.job_events import JobChange, JobDetail, JobEvent, Scaling
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.jobs.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
-from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
-from nomad_exporter.verdicts.jobs.states import Condition, JobState
-from nomad_exporter.verdicts.jobs.verdict import JobVerdict, JudgedJob, JudgedJobs
 
 _PROBLEMS: Mapping[Condition, JobChange] = {
     Condition.DOWN: JobChange.DOWN,

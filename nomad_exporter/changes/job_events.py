@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.model import Deployment, JobKey
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.jobs.model import Deployment, JobKey
-from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 
 
 class JobChange(StrEnum):

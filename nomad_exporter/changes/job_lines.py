@@ -7,8 +7,8 @@ from collections.abc import Mapping
 
 from nomad_exporter.agents.events import LineKind
 from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobChange, JobDetail, Scaling
-from nomad_exporter.regions.jobs.model import Deployment
-from nomad_exporter.verdicts.jobs.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.model import Deployment
 
 JOB_LINES: Mapping[JobChange, LineKind] = {
     JobChange.ADDED: LineKind("job added"),

@@ -19,13 +19,13 @@ from nomad_exporter.changes.events import (
     PollEvent,
     is_about_jobs,
 )
-from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.changes.job_differences import KnownRegions, compare_jobs
 from nomad_exporter.changes.limits import BurstCombiner, RateLimiter, combine_job_events
 from nomad_exporter.changes.lines import line_fields, line_kind
 from nomad_exporter.changes.node_differences import KnownNodes, compare_nodes
+from nomad_exporter.conclusions.fleet_state import FleetState
+from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.verdicts.jobs.region import RegionJobs
 
 CHECK_SECONDS = 5.0
 """How often verdicts are evaluated for the log if no finished poll requests an earlier check."""

@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Container, Iterator, Mapping
 
 from nomad_exporter.changes.node_events import NodeChange, NodeEvent
+from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.verdicts.nodes.conditions import GONE, MISSING, NodeCondition
-from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
 
 KnownNodes = Mapping[RegionKey, JudgedNodes]
 """The newest judged nodes of each region."""

@@ -10,8 +10,8 @@ from collections.abc import Container, Iterable, Iterator
 
 from nomad_exporter.discovery.discovered_agent import LONG_AGO, DiscoveredAgent, Roster
 from nomad_exporter.discovery.presence import Presence
+from nomad_exporter.nodes.read.model import possible_names
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.model import possible_names
 
 
 def with_likely_successors(roster: Roster, presence: Presence, now: float) -> Roster:

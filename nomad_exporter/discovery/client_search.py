@@ -13,13 +13,13 @@ from dataclasses import replace
 from nomad_exporter.discovery.inventory import CacheKey, Clients, Inventory
 from nomad_exporter.discovery.round import Ask, DiscoveryError
 from nomad_exporter.discovery.seeds import SeedInfo
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import DOWN, Node
+from nomad_exporter.nodes.read.source import NODES_INDEX, matching_nodes
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, node_details
 from nomad_exporter.nomad.versions import major_and_minor
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import DOWN, Node
-from nomad_exporter.regions.nodes.source import NODES_INDEX, matching_nodes
 
 FILTER_VERSION = (1, 3)
 """The first version of Nomad that filters nodes. Older versions ignore a filter without an error."""

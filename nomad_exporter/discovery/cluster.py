@@ -11,10 +11,10 @@ from nomad_exporter.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.discovery.inventory import Inventory
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.discovery.trust import Refusal, Seed
+from nomad_exporter.nodes.read.model import OWN_NAMES, NodeNames
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Address, Agent, name_in_region
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.model import OWN_NAMES, NodeNames
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,9 +11,9 @@ from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.listed import ListedAgents
 from nomad_exporter.discovery.node_names import name_nodes
 from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.nodes.read.model import possible_names
 from nomad_exporter.nomad.agent import Agent, AgentKey, Registration, Tls
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.model import possible_names
 
 Admissions = dict[DiscoveredAgent, Agent | Refusal]
 

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from nomad_exporter.discovery.seeds import SeedInfo
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address, Registration, advertised_address
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Member, Role, ServerKey
 from nomad_exporter.nomad.sources.node import NodeDetails
-from nomad_exporter.regions.nodes.node import Node
 
 
 class Server(NamedTuple):

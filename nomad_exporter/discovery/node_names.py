@@ -7,9 +7,9 @@ from collections.abc import Container, Iterable, Mapping
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.nodes.read.model import NodeNames
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.model import NodeNames
 
 
 def name_nodes(

@@ -16,12 +16,12 @@ from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.discovery.server_search import ServerSearch
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources import MEMBERS
 from nomad_exporter.regions.listing import confirmed_id
-from nomad_exporter.regions.nodes.model import Nodes
 
 _NO_SERVERS = Failure(FailureReason.DECODE, "gossip has no server of the region")
 

@@ -12,8 +12,8 @@ from nomad_exporter.discovery.discovered_agent import DiscoveredAgent, Roster, r
 from nomad_exporter.discovery.inventory import Clients, Inventory, Servers, client_registration, server_registration
 from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.seeds import SeedInfo
+from nomad_exporter.nodes.read.node import DOWN, Node
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.node import DOWN, Node
 
 LOST_SECONDS = 900.0
 """How long a dead machine is polled after the servers have given it up. An alert may need ten minutes to fire."""

@@ -12,12 +12,12 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF, Reply, Source
 from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.nodes.model import Nodes
 
 Ask = Callable[[Source[Any]], Any]
 """Polls a source of one agent, and returns the answer. Raises DiscoveryError."""

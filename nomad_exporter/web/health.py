@@ -9,6 +9,7 @@ import msgspec
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.server.http import JSON, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
@@ -18,7 +19,6 @@ from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_cluster_report, build_gap_report, build_report, clusters_with_quorum
 from nomad_exporter.verdicts.verdict import Verdict
-from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 

@@ -6,12 +6,12 @@ from collections.abc import Collection, Mapping, Sequence
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.report.answer import report_jobs
+from nomad_exporter.jobs.report.entries import Reason, SelectionReason
+from nomad_exporter.jobs.report.output import jobs_to_dict
+from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.jobs.region import RegionJobs
-from nomad_exporter.verdicts.jobs.report.answer import report_jobs
-from nomad_exporter.verdicts.jobs.report.entries import Reason, SelectionReason
-from nomad_exporter.verdicts.jobs.report.output import jobs_to_dict
-from nomad_exporter.verdicts.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION, VerdictReason
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.site import Site

@@ -6,13 +6,13 @@ from collections.abc import Hashable, Iterable, Iterator
 from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 

@@ -12,8 +12,8 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.metrics.render import Rendered
+from nomad_exporter.nodes.judge.texts import describe_node, node_command
 from nomad_exporter.server.http import HTTPError, Request
-from nomad_exporter.verdicts.nodes.texts import describe_node, node_command
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.site import Entries, Site

@@ -16,10 +16,10 @@ import pytest
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.changes.differences import find_differences
-from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.lines import line_fields
 from nomad_exporter.cli.check import reports
 from nomad_exporter.cli.check.result import format_json
+from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent

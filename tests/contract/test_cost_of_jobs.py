@@ -12,17 +12,17 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.subjects import subjects
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.source import JOBS, JobOptions, read_jobs
+from nomad_exporter.jobs.read.topics import SCALE_REFRESHES
 from nomad_exporter.metrics.compression import compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.jobs.model import Jobs
-from nomad_exporter.regions.jobs.source import JOBS, JobOptions, read_jobs
-from nomad_exporter.regions.jobs.topics import SCALE_REFRESHES
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.verdicts.jobs.states import JobState
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work

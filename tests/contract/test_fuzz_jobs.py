@@ -12,13 +12,13 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.job_differences import compare_jobs
 from nomad_exporter.changes.job_lines import job_fields
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.read.source import JOBS, JobOptions, read_jobs
 from nomad_exporter.metrics.compression import join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.jobs.source import JOBS, JobOptions, read_jobs
-from nomad_exporter.verdicts.jobs.region import RegionJobs
 from tests.support.fuzzing import STATUSES, mutated
 from tests.support.job_server import RECORDING
 from tests.support.pages import NOW, get, handle

@@ -6,11 +6,11 @@ import shlex
 
 import pytest
 
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.metrics.families.jobs import job_metrics
 from nomad_exporter.metrics.formats import render_table
 from nomad_exporter.metrics.subject_metrics import InRegion
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
 from tests.support.job_server import read_recording
 from tests.support.rule_tests import firing_alerts, labelled
 from tools.rules import JOB_RULES, load_alerts

@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from nomad_exporter.verdicts.jobs.states import Condition, JobState
+from nomad_exporter.jobs.judge.states import Condition, JobState
 from tests.support.profiles import share
 from tests.support.rule_tests import START, RuleTest, begun, ended, labelled
 from tools.catalogue import FAMILY_NAMES

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.jobs.judge.states import Condition
 from tests.support.dashboards import assert_results, queries
 from tools.dashboards.shared.jobs import CONDITIONS, NOT_MONITORED, RANKS
 

@@ -17,12 +17,12 @@ from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.metrics.render import render_agent
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time
 from tests.support.model_poller import ModelTransport

@@ -19,12 +19,12 @@ from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODES
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.regions.nodes.source import FIRST_PAGE, NODES
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
@@ -243,7 +243,9 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     store, regions = _poll(AGENT, {**_DEFAULT, **dict.fromkeys(PATHS[source], reply)})
     entries = store.entries()
     _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form) + form.trailer)
-    site = Site(store, _SELF_METRICS, Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE), regions=regions)
+    site = Site(
+        store, Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE), regions=regions, self_metrics=_SELF_METRICS
+    )
     assert handle(site, get("/"), AT).status_code == 200
     assert handle(site, get("/health"), AT).status_code in (200, 500, 503)
     _check_unique(_parse(parse_text, handle(site, get("/metrics"), AT).body))

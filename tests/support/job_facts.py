@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.regions.jobs.model import (
+from nomad_exporter.jobs.read.model import (
     Deployment,
     DeploymentStatus,
     Group,

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.jobs.model import (
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.read.model import (
     Deployment,
     DeploymentStatus,
     Group,
@@ -20,9 +20,9 @@ from nomad_exporter.regions.jobs.model import (
     Runs,
     Schedule,
 )
+from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
-from nomad_exporter.verdicts.jobs.region import RegionJobs
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, fleet, get, handle
@@ -85,7 +85,7 @@ class _SiteWithJobs(Site):
 
 def site_with_jobs(regions: Sequence[RegionJobs], **changed: Any) -> Site:
     """Return a site that knows exactly these regions."""
-    return _SiteWithJobs(fleet("s1"), SelfMetrics(), Thresholds(), given=regions, **changed)
+    return _SiteWithJobs(fleet("s1"), Thresholds(), self_metrics=SelfMetrics(), given=regions, **changed)
 
 
 def ask_jobs(regions: Sequence[RegionJobs], query: str = "", **changed: Any) -> Response:

@@ -7,10 +7,10 @@ from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.regions.jobs.model import JobKey
-from nomad_exporter.regions.jobs.source import JobOptions, read_jobs
 
 RECORDING = Path(__file__).parent.parent / "job_recordings" / "1.11.3-one-read.json"
 

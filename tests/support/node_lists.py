@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Driver, Node
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import Driver, Node
-from nomad_exporter.regions.nodes.source import NODES
-from nomad_exporter.verdicts.nodes.judge import judge_nodes
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, recorded, site_of, store_of
 from tests.support.regions import ANY_SERVER

@@ -61,7 +61,7 @@ def site_of(
     store: Store[Rendered], thresholds: Thresholds | None = None, regions: RegionStore[Any] | None = None
 ) -> Site:
     """Return a site of ``store``, by default with the default thresholds and without anything known about regions."""
-    return Site(store, SelfMetrics(), thresholds or Thresholds(), regions=regions or region_store())
+    return Site(store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions or region_store())
 
 
 def recorded(source: Source[Any], name: str, seconds: float = 4.0) -> Reading[Any]:

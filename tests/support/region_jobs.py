@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJobs
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, Job, JobKey, JobKind, Jobs, Runs
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.regions.jobs.model import Deployment, DeploymentStatus, Group, Job, JobKey, JobKind, Jobs, Runs
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
-from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.verdicts.jobs.verdict import JudgedJobs
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, recorded, store_of
@@ -90,4 +90,4 @@ class SiteWithJobs(Site):
 def site_with(*regions: RegionJobs, **fields: Any) -> Site:
     """Return a site with one ready client, and with the jobs of these regions."""
     store = store_of(*(recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)))
-    return SiteWithJobs(store, SelfMetrics(), Thresholds(), given=regions, **fields)
+    return SiteWithJobs(store, Thresholds(), self_metrics=SelfMetrics(), given=regions, **fields)

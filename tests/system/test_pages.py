@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Locator
 
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.jobs.model import Capability
-from nomad_exporter.verdicts.jobs.region import GapReason
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.web.status.page import status
 from tests.support.browser import NARROW, TABLET, WIDE, ColorScheme, browser, opened

@@ -23,7 +23,7 @@ from typing import cast
 
 import uvloop
 
-from nomad_exporter.regions.nodes.source import FIRST_PAGE
+from nomad_exporter.nodes.read.source import FIRST_PAGE
 from tests.support.recordings import NO_NODES, situation
 from tools.bench.nodes import node_id
 

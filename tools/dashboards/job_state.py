@@ -6,7 +6,7 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.jobs.judge.states import Condition
 from tools.dashboards.board import Row
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph

@@ -9,12 +9,12 @@ from typing import Any
 
 from nomad_exporter.cli import entry
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
+from nomad_exporter.jobs.judge.states import JOB_STATES
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS
-from nomad_exporter.verdicts.jobs.states import JOB_STATES
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES

@@ -11,22 +11,22 @@ from nomad_exporter.base import backoff, credential_files, durations, log_queue,
 from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
+from nomad_exporter.jobs.judge import cron, cron_dialect
+from nomad_exporter.jobs.read.endpoints import job_list
+from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
+from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.metrics import page, render
 from nomad_exporter.metrics.families.jobs import JOBS_PER_HOUR
 from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
+from nomad_exporter.nodes.read import source as nodes
+from nomad_exporter.nodes.read.decoding import DRIVERS_LIMIT
+from nomad_exporter.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.sources import Source, agent_self, autopilot, format_size, health, members
-from nomad_exporter.regions.jobs.endpoints import job_list
-from nomad_exporter.regions.jobs.endpoints.fields import NAME_LIMIT
-from nomad_exporter.regions.jobs.session import MAX_SINGLE_REQUESTS
-from nomad_exporter.regions.nodes import source as nodes
-from nomad_exporter.regions.nodes.decoding import DRIVERS_LIMIT
-from nomad_exporter.regions.nodes.history import HISTORIES_LIMIT
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
-from nomad_exporter.verdicts.jobs import cron, cron_dialect
 from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES
 

@@ -20,19 +20,19 @@ from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
+from nomad_exporter.jobs.report.entries import SelectionReason
+from nomad_exporter.jobs.report.survey import Aspect
 from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
 from nomad_exporter.metrics.families.transitions import CHANGES
+from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
-from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
-from nomad_exporter.regions.nodes.node import NODE_STATUSES
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.jobs.region import GapReason
-from nomad_exporter.verdicts.jobs.report.entries import SelectionReason
-from nomad_exporter.verdicts.jobs.report.survey import Aspect
-from nomad_exporter.verdicts.jobs.states import Condition, JobState
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason

@@ -19,13 +19,13 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result, format_jobs_json, format_json
+from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.jobs.report.output import format_jobs_lines
+from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines
-from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.text_output import format_lines
 from nomad_exporter.verdicts.thresholds import Thresholds

@@ -31,7 +31,7 @@ from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 if TYPE_CHECKING:
-    from nomad_exporter.verdicts.jobs.report.answer import JobsReport
+    from nomad_exporter.jobs.report.answer import JobsReport
 
 UNKNOWN = 3
 """The exit code after an error, as in ``CheckState``. A caller would read any other code as a verdict."""
@@ -216,7 +216,7 @@ def _check(
 
     if question == JOBS_QUESTION:
         from nomad_exporter.cli.check.jobs.run import run_jobs_check
-        from nomad_exporter.verdicts.jobs.report.selection import select_jobs
+        from nomad_exporter.jobs.report.selection import select_jobs
 
         jobs = select_jobs(job=job, namespace=namespace, region=region)
         report = run_jobs_check(selection, jobs, config.poll.timeout, check_timeout or JOBS_TIMEOUT, wait_seconds)
@@ -238,7 +238,7 @@ def _check(
 def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
     """Print a report on jobs, and return the exit code."""
     from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
-    from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines
+    from nomad_exporter.jobs.report.output import format_jobs_lines
 
     if warn:
         report = downgrade_critical_jobs(report)

@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.verdicts.nodes.conditions import GONE, NodeCondition
-from nomad_exporter.verdicts.nodes.judge import judge_nodes
-from nomad_exporter.verdicts.nodes.texts import describe_driver, describe_node, node_command
-from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
+from nomad_exporter.nodes.judge.texts import describe_driver, describe_node, node_command
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 

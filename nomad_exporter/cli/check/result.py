@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from nomad_exporter.verdicts.jobs.report.answer import JobsReport
-from nomad_exporter.verdicts.jobs.report.entries import Entry
-from nomad_exporter.verdicts.jobs.report.output import jobs_to_dict
+from nomad_exporter.jobs.report.answer import JobsReport
+from nomad_exporter.jobs.report.entries import Entry
+from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.verdicts.report import CheckState, Report

@@ -9,8 +9,8 @@ from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.targets import target_address
 from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.metrics.family import Family, Samples, counts, one
+from nomad_exporter.nodes.read.node import DOWN
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.regions.nodes.node import DOWN
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""

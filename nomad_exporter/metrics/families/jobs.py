@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from functools import cache
 
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.model import Capability, Deployment, Group, Job, JobKind, Outcome, Runs
 from nomad_exporter.metrics.family import Family, Samples, info, one, with_leading_labels
 from nomad_exporter.metrics.formats import format_label
 from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.job_meta import meta_label
-from nomad_exporter.regions.jobs.model import Capability, Deployment, Group, Job, JobKind, Outcome, Runs
-from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 
 JOBS_PER_HOUR = 40_000
 """How many different jobs a region may have in an hour. A job with new groups, meta or node pool counts again."""

@@ -10,9 +10,9 @@ from collections.abc import Callable
 from nomad_exporter.metrics.family import Family, Samples, info, one, states, with_leading_labels
 from nomad_exporter.metrics.formats import name_labels
 from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
-from nomad_exporter.regions.nodes.node import NODE_STATUSES, Node
-from nomad_exporter.regions.nodes.source import NODES_LIMIT
-from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.node import NODE_STATUSES, Node
+from nomad_exporter.nodes.read.source import NODES_LIMIT
 
 NODES_PER_HOUR = 2 * NODES_LIMIT
 """How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""

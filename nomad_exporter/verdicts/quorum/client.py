@@ -15,7 +15,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import name_in_region
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.verdicts.commands import nomad_command
+from nomad_exporter.reports.remedy import nomad_command
 from nomad_exporter.verdicts.quorum.server import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.server_health import is_unresponsive
@@ -118,7 +118,7 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     gossip_name = _find_server_with_same_name(client, servers)
     if gossip_name is not None:
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
-        command = nomad_command("server force-leave -prune", {}, gossip_name)
+        command = nomad_command("server force-leave -prune", gossip_name, region="")  # Gossip spans all regions.
         return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, f"{_ASK_ABOUT_THE_SERVER} {command}")
     unnamed = _unnamed_voters_in_region(client, servers)
     if unnamed:
@@ -126,7 +126,7 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
             f"Do not stop: a client answers under the name {name}, but a voter whose name is not known may have this "
             f"name, too ({format_list(unnamed)})."
         )
-        list_peers = nomad_command("operator raft list-peers -stale", {"region": client.known_region})
+        list_peers = nomad_command("operator raft list-peers -stale", region=client.known_region)
         remedy = _IDENTIFY_THE_VOTERS.format(list_peers=list_peers)
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, remedy)
     if servers.has_no_names:

@@ -6,7 +6,7 @@ A function returns an empty text if the general remedy in ``VERDICT_REASONS`` ap
 from __future__ import annotations
 
 from nomad_exporter.nomad.models import RaftServer
-from nomad_exporter.verdicts.commands import nomad_command
+from nomad_exporter.reports.remedy import nomad_command
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.verdicts.quorum.messages import format_names
@@ -96,5 +96,4 @@ def _lost_voters(state: QuorumState, *losses: Loss) -> list[RaftServer]:
 def _remove_peer_command(voter: RaftServer, region: str) -> str:
     # Below Raft protocol 3, the ID is the address.
     option = "peer-address" if voter.id == voter.address else "peer-id"
-    # The command changes the Raft configuration, so it must not depend on the region of the agent that gets it.
-    return nomad_command("operator raft remove-peer", {"region": region, option: voter.id})
+    return nomad_command("operator raft remove-peer", region=region, options={option: voter.id})

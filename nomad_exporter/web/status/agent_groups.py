@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.fleet_state import FleetState
+from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.texts import format_count
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.model import Capability, JobKind, Jobs
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
-from nomad_exporter.regions.jobs.model import Capability, JobKind, Jobs
-from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs
-from nomad_exporter.verdicts.jobs.states import Condition, JobState
-from nomad_exporter.verdicts.jobs.texts import format_count
-from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import describe_failure
 from nomad_exporter.web.status.names import region_name

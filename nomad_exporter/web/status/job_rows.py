@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.verdicts.jobs.states import RUNS_NOWHERE, Condition
-from nomad_exporter.verdicts.jobs.texts import join_causes
-from nomad_exporter.verdicts.jobs.verdict import JudgedJob
+from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition
+from nomad_exporter.jobs.judge.texts import join_causes
+from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.times import duration_text, span_text
 

@@ -9,11 +9,10 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
-from nomad_exporter.verdicts.jobs.states import Condition, JobState
-from nomad_exporter.verdicts.jobs.tally import severity_rank
-from nomad_exporter.verdicts.jobs.texts import format_count
-from nomad_exporter.verdicts.jobs.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.texts import format_count
+from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headlines import MAX_HEADLINE_NAME
 from nomad_exporter.web.status.job_regions import RegionRow, region_row

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.nodes.judge.conditions import MISSING, NodeCondition
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.nodes.conditions import MISSING, NodeCondition
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.web.site import Site
 
 MAINTENANCE = frozenset({NodeCondition.INELIGIBLE, NodeCondition.DRAINING})

@@ -8,10 +8,10 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.regions.nodes.node import Node
-from nomad_exporter.verdicts.nodes.conditions import NodeCondition
-from nomad_exporter.verdicts.nodes.texts import describe_driver, node_command
-from nomad_exporter.verdicts.nodes.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.judge.conditions import NodeCondition
+from nomad_exporter.nodes.judge.texts import describe_driver, node_command
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.times import duration_text
 

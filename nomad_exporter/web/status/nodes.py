@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, truncate
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headlines import MAX_HEADLINE_NAME
 from nomad_exporter.web.status.names import region_name

@@ -8,13 +8,13 @@ from urllib.parse import urlencode
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
 from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, require_clusters, select_agents
 from nomad_exporter.web.site import Site

@@ -23,10 +23,10 @@ from nomad_exporter.changes.events import (
 from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobDetail, JobEvent, Scaling
 from nomad_exporter.changes.lines import line_kind
 from nomad_exporter.changes.node_events import NodeEvent
+from nomad_exporter.jobs.judge.texts import format_count
+from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.model import Deployment
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.regions.jobs.model import Deployment
-from nomad_exporter.verdicts.jobs.texts import format_count
-from nomad_exporter.verdicts.jobs.verdict import JobVerdict
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.web.status.episodes import (
     Episode,

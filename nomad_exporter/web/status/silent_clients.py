@@ -13,12 +13,12 @@ from typing import NamedTuple
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.retention import LOST_SECONDS
+from nomad_exporter.nodes.judge.conditions import MISSING, NodeCondition
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.nodes.conditions import MISSING, NodeCondition
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.web.status.node_regions import RUNNING
 

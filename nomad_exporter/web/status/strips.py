@@ -9,8 +9,8 @@ from itertools import groupby
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.fleet_state import FleetState
-from nomad_exporter.changes.timeline import LEVELS, UNSEEN, Timeline
+from nomad_exporter.conclusions.fleet_state import FleetState
+from nomad_exporter.conclusions.timeline import LEVELS, UNSEEN, Timeline
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone

@@ -10,8 +10,8 @@ import pytest
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.config.model import build_config
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODES
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.regions.nodes.source import FIRST_PAGE, NODES
 from tests.simulation.history import History
 from tests.simulation.scene import Scene
 from tests.simulation.transport import SimulatedTransport

@@ -12,8 +12,8 @@ from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.changes.differences import cluster_events
 from nomad_exporter.changes.events import ClusterEvent
-from nomad_exporter.changes.fleet_state import KnownClusters, update_clusters
 from nomad_exporter.changes.lines import line_fields, line_kind
+from nomad_exporter.conclusions.fleet_state import KnownClusters, update_clusters
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF

@@ -9,9 +9,9 @@ import pytest
 
 from nomad_exporter.changes.job_differences import KnownRegions, compare_jobs
 from nomad_exporter.changes.job_events import JobEvent, Scaling
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, Outcome
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.regions.jobs.model import DeploymentStatus, Group, Job, Outcome
-from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, periodic, read, service, unread
 

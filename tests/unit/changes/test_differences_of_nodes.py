@@ -9,8 +9,8 @@ from nomad_exporter.changes.limits import MAX_LINES
 from nomad_exporter.changes.log import ChangeLog
 from nomad_exporter.changes.node_differences import compare_nodes
 from nomad_exporter.changes.node_events import NODE_LINES, NodeChange, NodeEvent
-from nomad_exporter.regions.nodes.node import Drain, Driver, Node
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.node import Drain, Driver, Node
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.recent_changes import recent_changes
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down

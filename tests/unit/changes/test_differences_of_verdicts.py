@@ -14,8 +14,8 @@ from msgspec import structs
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.changes.differences import find_differences, verdict_events
 from nomad_exporter.changes.events import FleetEvent
-from nomad_exporter.changes.fleet_state import FleetState, KnownAgent, KnownAgents, next_state
 from nomad_exporter.changes.lines import common_fields, line_fields, line_kind
+from nomad_exporter.conclusions.fleet_state import FleetState, KnownAgent, KnownAgents, next_state
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.changes.events import CombinedEvent, OmittedEvents, PollEvent, VerdictEvent
-from nomad_exporter.changes.fleet_state import LOGGED_QUESTIONS
 from nomad_exporter.changes.lines import CLUSTER_LINES, VERDICT_EVENTS, line_fields
+from nomad_exporter.conclusions.fleet_state import LOGGED_QUESTIONS
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict

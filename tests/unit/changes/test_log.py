@@ -12,9 +12,9 @@ import pytest
 from nomad_exporter.agents.events import EVENTS, Change, Event
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.fleet_state import FleetState, next_state
 from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
 from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from tests.support.answers import AGENT
 from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
 from tests.support.schedules import Calls, recorded_log

@@ -13,8 +13,8 @@ from nomad_exporter.changes.job_events import JobChange
 from nomad_exporter.changes.job_lines import JOB_LINES
 from nomad_exporter.changes.limits import MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
 from nomad_exporter.changes.log import MAX_RECENT, ChangeLog
-from nomad_exporter.regions.jobs.model import Job
-from nomad_exporter.verdicts.jobs.region import RegionJobs
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.read.model import Job
 from tests.support.answers import AGENT
 from tests.support.pages import NOW
 from tests.support.region_jobs import deploying, given_up, read, service

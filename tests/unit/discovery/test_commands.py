@@ -212,7 +212,7 @@ def test_check_has_no_note_about_a_node_that_it_was_not_asked_about(watcher, cap
 
 
 def test_check_names_the_way_out_of_too_many_nodes_and_reads_them_once(watcher, capsys, monkeypatch):
-    monkeypatch.setattr("nomad_exporter.regions.nodes.source.NODES_LIMIT", 1)
+    monkeypatch.setattr("nomad_exporter.nodes.read.source.NODES_LIMIT", 1)
     watcher.requests.clear()
 
     assert main("check", *FLAGS, "--timeout=20s") == 3

@@ -36,7 +36,7 @@ def test_any_agent_leads_to_all_with_their_ports(version, host):
 
 @pytest.mark.slow
 def test_hundred_clients_join_and_leave_and_the_others_stay_untouched(monkeypatch):
-    monkeypatch.setattr("nomad_exporter.regions.nodes.source.PAGE_SIZE", 30)
+    monkeypatch.setattr("nomad_exporter.nodes.read.source.PAGE_SIZE", 30)
     watcher, names = Watcher().run(), [f"n{number}" for number in range(100)]
     before = [*watcher.discovery.agents]
     for number, name in enumerate(names):

@@ -12,10 +12,10 @@ from nomad_exporter.discovery.presence import Presence
 from nomad_exporter.discovery.retention import LOST_SECONDS
 from nomad_exporter.discovery.roster import next_roster
 from nomad_exporter.discovery.seeds import SeedInfo
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.models import Member
 from nomad_exporter.nomad.sources.node import NodeDetails
-from nomad_exporter.regions.nodes.node import Node
 from tests.support.discovery import seed
 
 SEED = SeedInfo(seed(), "global", seed().agent.address, -1)

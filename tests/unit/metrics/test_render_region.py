@@ -7,11 +7,11 @@ from functools import cache
 
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render_region import render_listing
+from nomad_exporter.nodes.judge.all_nodes import judge_nodes
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.listing import Listing
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import Node
-from nomad_exporter.verdicts.nodes.judge import judge_nodes
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store
 

@@ -16,15 +16,15 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render import Rendered, render_agent
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import Node
-from nomad_exporter.regions.nodes.source import NODES
 from nomad_exporter.schedule.timetable import PollOutcome
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.routes import NomadApi

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.verdicts.jobs.states import Condition
+from nomad_exporter.jobs.judge.states import Condition
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table

@@ -9,12 +9,12 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.source import read_jobs
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.regions.jobs.model import Jobs
-from nomad_exporter.regions.jobs.options import JobOptions
-from nomad_exporter.regions.jobs.source import read_jobs
-from nomad_exporter.verdicts.jobs.report.selection import JobSelection
 
 MAX_AGENTS = 3
 """How many agents of a region are asked in turn."""

@@ -15,12 +15,12 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.clusters import group_by_cluster, guess_region
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY, is_lack_of_time
 from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.nomad.sources.leader import LEADER
-from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap
 from nomad_exporter.verdicts.verdict import in_brackets
 
 SOURCES = (HEALTH, LEADER, SELF, MEMBERS)

@@ -29,16 +29,16 @@ from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
+from nomad_exporter.jobs.read.model import Obstacle
+from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
+from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.regions.jobs.model import Obstacle
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
-from nomad_exporter.verdicts.jobs.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
-from nomad_exporter.verdicts.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.verdicts.jobs.report.selection import JobSelection
 from nomad_exporter.verdicts.reasons import Question
 
 SEARCH_SHARE = 0.5

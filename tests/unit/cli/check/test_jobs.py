@@ -14,14 +14,14 @@ from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.discovery.trust import Seed
+from nomad_exporter.jobs.report.answer import JobsReport
+from nomad_exporter.jobs.report.output import format_jobs_lines
+from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.verdicts.jobs.report.answer import JobsReport
-from nomad_exporter.verdicts.jobs.report.output import format_jobs_lines
-from nomad_exporter.verdicts.jobs.report.selection import select_jobs
 from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED
 from tests.support.clusters import pass_time
@@ -244,7 +244,7 @@ def put_services(nomad: Nomad, count: int) -> None:
 
 
 def test_reads_go_on_until_every_job_is_read(nomad: Nomad, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nomad_exporter.regions.jobs.session.MAX_SINGLE_REQUESTS", 10)
+    monkeypatch.setattr("nomad_exporter.jobs.read.session.MAX_SINGLE_REQUESTS", 10)
     put_services(nomad, 34)
 
     assert nomad.ask(S1).answer.message.startswith("35 of 35 jobs ok")

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.read.endpoints.job_list import JOBS_LIMIT
+from nomad_exporter.jobs.read.model import Capability, JobKey, Jobs, Obstacle, PlacementReason
 from nomad_exporter.metrics.families.jobs import JOBS_PER_HOUR, job_metrics
 from nomad_exporter.metrics.formats import render_table
 from nomad_exporter.metrics.subject_metrics import InRegion
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.regions.jobs.endpoints.job_list import JOBS_LIMIT
-from nomad_exporter.regions.jobs.model import Capability, JobKey, Jobs, Obstacle, PlacementReason
-from nomad_exporter.verdicts.jobs.judge_all import judge_jobs
 from tests.support.job_facts import HOUR, NOON, deployment, group, parameterized, periodic, runs, service, system
 
 REGION = RegionKey("prod", "eu")

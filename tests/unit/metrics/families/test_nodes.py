@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Reading
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Driver, Node
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
-from nomad_exporter.regions.nodes.model import Nodes
-from nomad_exporter.regions.nodes.node import Driver, Node
-from nomad_exporter.regions.nodes.source import NODES
 from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
 from tests.support.recordings import read_nodes
 from tests.support.regions import ANY_SERVER, region_store

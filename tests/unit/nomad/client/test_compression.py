@@ -14,12 +14,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nomad_exporter.agents.poller import poll
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.client.compression import GzipDecoder
 from nomad_exporter.nomad.client.errors import TooManyBytes
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB, MIB
-from nomad_exporter.regions.nodes.source import NODES
 from tests.support.agents import scripted, sending
 from tests.support.answers import FakeClock
 from tests.support.sentences import UNSUPPORTED_ENCODING

@@ -11,18 +11,18 @@ from msgspec.structs import replace
 
 from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.changes.events import DatedEvent, PollEvent
-from nomad_exporter.changes.fleet_state import FleetState
 from nomad_exporter.changes.job_differences import compare_jobs
 from nomad_exporter.changes.job_events import JobChange, JobEvent
 from nomad_exporter.changes.limits import combine_job_events
+from nomad_exporter.conclusions.fleet_state import FleetState
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
+from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Outcome
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.regions.jobs.model import Capability, DeploymentStatus, Outcome
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.jobs.judge import judge_job
-from nomad_exporter.verdicts.jobs.region import GapReason, RegionJobs
-from nomad_exporter.verdicts.jobs.states import JOB_STATES, Condition
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.job_regions import COUNTED_AS
 from nomad_exporter.web.status.jobs import MAX_ALL_JOBS, MAX_JOBS, build_jobs_overview

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nodes.read.node import Drain, Node
+from nomad_exporter.nodes.read.source import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.regions.nodes.node import Drain, Node
-from nomad_exporter.regions.nodes.source import NODES
-from nomad_exporter.verdicts.nodes.verdict import JudgedNodes
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.node_regions import MAINTENANCE_SECONDS, NodesGap, RegionNodes

@@ -9,14 +9,14 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.fleet_state import FleetState
+from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, Selection, build_overview
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, FailedPoll
 from nomad_exporter.web.status.times import Moment

@@ -14,7 +14,7 @@ from nomad_exporter import __version__
 from nomad_exporter.agents.events import Change, Event
 from nomad_exporter.agents.store import Store
 from nomad_exporter.changes.events import DatedEvent, PollEvent
-from nomad_exporter.changes.fleet_state import FleetState, next_state
+from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
 from nomad_exporter.nomad.failures import FailureReason

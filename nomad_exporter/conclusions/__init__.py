@@ -1,0 +1,1 @@
+"""Joins what is known about agents, nodes, jobs and the exporter itself."""

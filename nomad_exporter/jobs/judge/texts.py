@@ -1,0 +1,67 @@
+"""The pieces of which the texts about jobs are made: times, counts and reasons for failed placements."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+
+from nomad_exporter.base.text import format_list, printable
+from nomad_exporter.jobs.read.model import Group, Job, PlacementReason
+
+PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
+    PlacementReason.CPU: "no suitable client has enough free CPU",
+    PlacementReason.MEMORY: "no suitable client has enough free memory",
+    PlacementReason.DISK: "no suitable client has enough free disk space",
+    PlacementReason.NETWORK: "no suitable client has the network or the free ports",
+    PlacementReason.DEVICE: "no suitable client has the devices available",
+    PlacementReason.QUOTA: "the quota of the namespace is used up",
+    PlacementReason.DRIVER: "no client has a healthy task driver for the job",
+    PlacementReason.VOLUME: "no client can provide the volumes",
+    PlacementReason.CONSTRAINT: "no available client meets the constraints",
+    PlacementReason.NO_NODES: "no client is available in the job's datacenters and node pool",
+    PlacementReason.UNKNOWN: "the reason is not known",
+}
+"""Why Nomad finds no client, as a fragment."""
+
+
+def format_time(timestamp: float) -> str:
+    """Return a Unix timestamp as ``2026-03-29 01:30 UTC``."""
+    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(timestamp))
+
+
+def format_count(number: int, noun: str) -> str:
+    """Return ``1 run`` or ``2 runs``."""
+    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def join_causes(*causes: str) -> str:
+    """Join the fragments that are not empty."""
+    return "; ".join(cause for cause in causes if cause)
+
+
+def name_groups(job: Job, groups: Sequence[Group]) -> str:
+    """Return `` in group api``, to be appended to a count. Return an empty text if the job has no other group."""
+    if len(job.groups) == 1:
+        return ""
+    noun = "group" if len(groups) == 1 else "groups"
+    return printable(f" in {noun} {format_list([group.name for group in groups])}")
+
+
+def describe_queued(job: Job, groups: Sequence[Group]) -> str:
+    """Say how many allocations of these groups cannot be placed, and why."""
+    allocations = format_count(sum(group.queued for group in groups), "allocation")
+    reasons = dict.fromkeys(_placement_cause(job, group) for group in groups)
+    return f"{allocations}{name_groups(job, groups)} cannot be placed: {', and '.join(reasons)}"
+
+
+def _placement_cause(job: Job, group: Group) -> str:
+    if group.placement_reason is None and not job.has_details:
+        return "the reason needs the capability read-job"
+    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
+
+
+def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:
+    """Say how many allocations of these groups are on disconnected clients."""
+    number = sum(group.disconnected for group in groups)
+    where = "is on a disconnected client" if number == 1 else "are on disconnected clients"
+    return f"{format_count(number, 'allocation')}{name_groups(job, groups)} {where}"

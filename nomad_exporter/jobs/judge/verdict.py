@@ -1,0 +1,149 @@
+"""The verdict about one job, and the verdicts about all jobs of a region."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.judge.remedy import JobRemedy
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.texts import join_causes
+from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs
+
+IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DISABLED})
+"""The states of a job that does not run because somebody has decided so."""
+
+_RANKS = {condition: rank for rank, condition in enumerate(Condition)}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobVerdict:
+    """The state of a job, with texts for people. The texts contain no age, so they stay true as time passes."""
+
+    state: JobState
+    condition: Condition
+    finding: str
+    """What was measured, as a fragment without the job's name: ``0 of 2 running``."""
+    cause: str = ""
+    """Why that is so, as a fragment: ``Nomad has given up``. Empty if there is nothing to add."""
+    next_step: JobRemedy | None = None
+    """What to do. None if there is nothing to do."""
+    due: float | None = None
+    """When the next launch of a periodic job is due, as a Unix timestamp. It is in the past if it was missed."""
+    valid_until: float = math.inf
+    """The Unix timestamp at which the same facts may lead to another verdict."""
+
+    @property
+    def ok(self) -> bool:
+        """Whether the job needs no attention. That includes a job that was stopped on purpose."""
+        return self.condition is Condition.OK
+
+    @property
+    def summary(self) -> str:
+        """The finding and the cause, as a fragment: ``0 of 2 running; Nomad has given up``."""
+        return join_causes(self.finding, self.cause)
+
+    @property
+    def remedy(self) -> str:
+        """What to do, in sentences, with a command that is ready to paste. Empty if there is nothing to do."""
+        return self.remedy_in(region="")
+
+    def remedy_in(self, region: str) -> str:
+        """Return the ``remedy`` with commands that name the job's region, unless ``region`` is empty."""
+        return self.next_step.text(region) if self.next_step else ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class JudgedJob:
+    """A job and its verdict. It stays the same object while neither changes, and equals only itself."""
+
+    job: Job
+    verdict: JobVerdict
+    is_critical: bool = False
+    """Whether ``--verdict.critical-jobs`` selects the job."""
+    since: float
+    """The Unix timestamp of the first read that showed the job in its present condition.
+
+    The conditions ``DOWN`` and ``STARTING`` count as one, so that a failed start does not reset the age of an outage.
+    """
+    is_since_first_read: bool = False
+    """Whether the job was in this condition when the exporter first read it, so the condition may be older."""
+
+    @property
+    def message(self) -> str:
+        """The verdict as a sentence, such as "shop/payments: 0 of 2 running; Nomad has given up"."""
+        return f"{printable(str(self.job.key))}: {self.verdict.summary}."
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Tally:
+    """A summary of some jobs of one region. It is made once after a read, so that no probe has to count."""
+
+    counts: Mapping[Condition, int]
+    """The number of jobs in each condition, zeros included."""
+    idle: int
+    """The number of jobs in one of the ``IDLE_STATES``. Their condition is ``OK``."""
+    not_ok: tuple[JudgedJob, ...]
+    """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
+    with_deployment: tuple[JudgedJob, ...]
+    """The jobs that should run, and have a deployment that has not succeeded."""
+    kinds_without_details: frozenset[JobKind]
+    """The kinds of the jobs that should run, and were judged without the facts that need ``read-job``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class JudgedJobs:
+    """The verdicts about all jobs of a region, as of one read. It stays the same object while nothing changes."""
+
+    jobs: Jobs
+    by_key: Mapping[JobKey, JudgedJob]
+    tally: Tally
+    tally_by_namespace: Mapping[str, Tally]
+    """The tally of each namespace that has a job, in the order of the names."""
+    critical: tuple[str, ...] = ()
+    """The patterns that have selected the critical jobs."""
+    judged_at: float = -math.inf
+    """The Unix timestamp at which the verdicts were last examined one by one."""
+    valid_until: float = math.inf
+    """The Unix timestamp at which the first verdict expires."""
+
+    @property
+    def not_ok(self) -> tuple[JudgedJob, ...]:
+        """The jobs whose condition is not ``OK``, in the order of ``Condition`` and then of their keys."""
+        return self.tally.not_ok
+
+    @property
+    def counts(self) -> Mapping[Condition, int]:
+        """The number of jobs in each condition, zeros included."""
+        return self.tally.counts
+
+
+def severity_rank(judged: JudgedJob) -> int:
+    """Return the position of a job's condition among all conditions. The worst condition has the rank 0."""
+    return _RANKS[judged.verdict.condition]
+
+
+def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
+    """Return the tally of these jobs."""
+    counts = Counter(judged.verdict.condition for judged in jobs)
+    active = [judged for judged in jobs if judged.verdict.state not in IDLE_STATES]
+    not_ok = [judged for judged in active if not judged.verdict.ok]
+    not_ok.sort(key=lambda judged: (severity_rank(judged), judged.job.key))
+    return Tally(
+        counts={condition: counts[condition] for condition in Condition},
+        idle=len(jobs) - len(active),
+        not_ok=tuple(not_ok),
+        with_deployment=tuple(judged for judged in active if judged.job.deployment),
+        kinds_without_details=frozenset(judged.job.kind for judged in active if not judged.job.has_details),
+    )
+
+
+def tally_namespaces(jobs: Iterable[JudgedJob]) -> Mapping[str, Tally]:
+    """Return the tally of each namespace that has one of these jobs."""
+    by_namespace: dict[str, list[JudgedJob]] = defaultdict(list)
+    for judged in jobs:
+        by_namespace[judged.job.key.namespace].append(judged)
+    return {namespace: tally_jobs(members) for namespace, members in by_namespace.items()}

@@ -1,0 +1,57 @@
+"""``/v1/job/ID/scale``: the wanted and the running allocations of each task group."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.jobs.read.endpoints.fields import ExactCount, Name, job_path
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.model import Capability
+from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.nomad.reply import Reply
+
+
+class GroupScale(Struct, frozen=True, gc=False, rename="pascal"):
+    """The live allocations of a task group, without canaries. Unlike a summary, these counts cannot drift."""
+
+    desired: ExactCount
+    running: ExactCount
+    placed: ExactCount = 0
+    healthy: ExactCount = 0
+    unhealthy: ExactCount = 0
+
+
+class Scale(Struct, frozen=True, gc=False):
+    """The counts of a job."""
+
+    groups: Mapping[str, GroupScale]
+    is_purged: bool = False
+    """Whether the job was purged after the list of jobs was read."""
+
+    @property
+    def is_health_undecided(self) -> bool:
+        """Whether an allocation is neither healthy nor unhealthy yet."""
+        return any(group.placed > group.healthy + group.unhealthy for group in self.groups.values())
+
+
+class _Body(Struct, rename="pascal"):
+    task_groups: dict[Name, GroupScale]
+
+
+_BODY = Decoder(_Body)
+
+
+def scale_request(job: ListedJob) -> Request[Scale]:
+    """Return the request for the counts of a job."""
+    path = job_path(job.namespace, job.id, "/scale")
+    return Request(path, Capability.READ_JOB_SCALING, _decode, statuses=(200, 404))
+
+
+def _decode(reply: Reply) -> Scale:
+    # A proxy that cannot route the job's ID may return 404, too. That must not make the job disappear.
+    if reply.status == 404 and reply.body.startswith(b"job not found"):
+        return Scale({}, is_purged=True)
+    return Scale(_BODY.decode(reply.body).task_groups)

@@ -1,0 +1,149 @@
+"""The cache of the facts that take one request for each job. A fact is read again when its job changes."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from msgspec import Struct
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.session import Request, Session, is_denied
+from nomad_exporter.nomad.failures import Failure
+
+T = TypeVar("T")
+
+MAX_UNSETTLED = 500
+"""How many unsettled facts one read requests again. The limit leaves requests for the facts that have failed."""
+
+
+def _never(_value: Any, _seconds: float) -> bool:
+    return False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Topic(Generic[T]):
+    """A kind of fact about a job, and when such a fact must be read again."""
+
+    request: Callable[[ListedJob], Request[T]]
+    revision: Callable[[ListedJob], int]
+    """Returns the Raft index in the list of jobs that moves when the fact changes."""
+    is_unsettled: Callable[[T, float], bool] = _never
+    """Returns whether a value may change without a new revision, given the seconds since its first read."""
+    refreshes: int = 0
+    """How many of the oldest facts each read requests again, in case they have changed without a new revision."""
+
+
+class Fact(Struct, Generic[T], frozen=True, gc=False):
+    """The answer about one revision of a job."""
+
+    revision: int
+    value: T | None
+    """None if the request has failed."""
+    first_read: Instant
+    last_read: Instant
+
+
+@dataclass(frozen=True, slots=True)
+class Facts(Generic[T]):
+    """The facts of one topic. No fact is older than the list of jobs."""
+
+    by_job: Mapping[JobKey, Fact[T]]
+    denied: frozenset[str] = frozenset()
+    """The namespaces in which the request was denied."""
+    has_changed: bool = False
+    """Whether a value differs from the previous read."""
+    requested: frozenset[JobKey] = frozenset()
+    """The jobs about which this read has sent a request."""
+
+    def of(self, job: ListedJob) -> T | None:
+        """Return the value for a job, or None if it was not read."""
+        fact = self.by_job.get(job.key)
+        return fact.value if fact else None
+
+
+NO_FACTS: Facts[Any] = Facts({})
+
+
+def read_missing_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
+    """Return the facts about these jobs. Request those that ``previous`` lacks, as far as the session allows."""
+    kept = {}
+    missing = []
+    for job in jobs:
+        fact = previous.by_job.get(job.key)
+        if fact is not None and fact.revision == topic.revision(job):
+            kept[job.key] = fact
+        else:
+            missing.append(job)
+
+    def urgency(job: ListedJob) -> tuple[bool, bool]:
+        # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
+        is_running = any(summary.running > 0 for summary in job.summaries.values())
+        return job.key not in previous.by_job, is_running
+
+    known = Facts(kept, has_changed=len(kept) != len(previous.by_job))
+    return _request(session, topic, sorted(missing, key=urgency), known)
+
+
+def refresh_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
+    """Request again the oldest facts, the unsettled facts and those that have failed, as far as the session allows."""
+
+    def last_read(job: ListedJob) -> float:
+        return facts.by_job[job.key].last_read.monotonic
+
+    failed = []
+    unsettled = []
+    settled = []
+    for job in jobs:
+        fact = facts.by_job.get(job.key)
+        if fact is None or job.key in facts.requested:
+            continue
+        if fact.value is None:
+            failed.append(job)
+        elif topic.is_unsettled(fact.value, session.began.since(fact.first_read)):
+            unsettled.append(job)
+        else:
+            settled.append(job)
+    oldest = heapq.nsmallest(topic.refreshes, settled, key=last_read)
+    oldest_unsettled = heapq.nsmallest(MAX_UNSETTLED, unsettled, key=last_read)
+    # A request that has failed comes last, because it may hang again and use up the time of this read.
+    in_order = [*oldest, *oldest_unsettled, *sorted(failed, key=last_read)]
+    return _request(session, topic, in_order, facts)
+
+
+def _request(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
+    """Return the ``known`` facts, updated with the answers about as many of the ``jobs`` as the session allows."""
+    if not jobs:
+        return known
+    facts = dict(known.by_job)
+    denied = set(known.denied)
+    requested = set(known.requested)
+    has_changed = known.has_changed
+    for job in jobs:
+        if not session.can_get_single:
+            break
+        if job.key.namespace in denied:
+            continue
+        requested.add(job.key)
+        outcome = session.get_single(topic.request(job))
+        if is_denied(outcome):
+            denied.add(job.key.namespace)
+            continue
+        old = facts.get(job.key)
+        new = _after_request(old, topic.revision(job), outcome, session.began)
+        facts[job.key] = new
+        has_changed = has_changed or old is None or old.value != new.value
+    allowed = {key: fact for key, fact in facts.items() if key.namespace not in denied} if denied else facts
+    has_changed = has_changed or len(allowed) != len(facts)
+    return Facts(allowed, frozenset(denied), has_changed, frozenset(requested))
+
+
+def _after_request(old: Fact[T] | None, revision: int, outcome: T | Failure, now: Instant) -> Fact[T]:
+    """Return the fact after a request. A failure keeps the ``old`` value, which is about the same revision."""
+    if old is None:
+        return Fact(revision, None if isinstance(outcome, Failure) else outcome, now, now)
+    return Fact(revision, old.value if isinstance(outcome, Failure) else outcome, old.first_read, now)

@@ -1,0 +1,149 @@
+"""The source ``jobs``: one read of a region's jobs, which asks only for what has changed since the previous read."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from itertools import chain
+from typing import NoReturn
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Clock
+from nomad_exporter.jobs.read.assembly import Answers, Memory, assemble
+from nomad_exporter.jobs.read.details import Details, read_details
+from nomad_exporter.jobs.read.endpoints.job_list import PATH, JobList, read_job_list
+from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.session import BODY_LIMIT, Session, is_denied
+from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.sources.source import Poll, Source
+from nomad_exporter.nomad.versions import major_and_minor
+
+__all__ = ["JOBS", "OBSTACLES", "JobOptions", "jobs_poll", "read_jobs"]
+
+OLDEST_VERSION = (1, 4)
+"""The oldest Nomad whose jobs are read."""
+
+_POLICY_REMEDY = (
+    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; see "
+    "docs/security.md. Do not give these capabilities to the token that clients receive. "
+    "To monitor no jobs, set --no-poll.jobs."
+)
+
+OBSTACLES: Mapping[Obstacle, Failure] = {
+    Obstacle.PERMISSION: Failure(
+        FailureReason.UNAUTHORIZED, "no valid token has the capability list-jobs", remedy=_POLICY_REMEDY
+    ),
+    Obstacle.VERSION: Failure(
+        FailureReason.STATUS,
+        "Nomad is older than 1.4",
+        remedy="Upgrade the servers to Nomad 1.4 or later. To monitor no jobs, set --no-poll.jobs.",
+    ),
+}
+"""The cause and the remedy of each obstacle. If the user has asked for jobs, a read fails with this failure."""
+
+_SCALING_DENIED = Failure(
+    FailureReason.UNAUTHORIZED, "no token has the capability read-job or read-job-scaling", remedy=_POLICY_REMEDY
+)
+
+
+def jobs_poll(server: Snapshot, options: JobOptions) -> Poll[Jobs]:
+    """Return the function that reads the jobs from a server, with the server's version and its tokens."""
+    answer = server.server_answer
+    has_jobs_token = answer is not None and server.agent.credentials.jobs_token_file is not None
+    return partial(read_jobs, replace(options, version=answer.version if answer else "", has_jobs_token=has_jobs_token))
+
+
+def read_jobs(options: JobOptions, send: Send, clock: Clock, seconds: float, previous: Jobs | None) -> Jobs | Failure:
+    """Read the jobs of a region within ``seconds``.
+
+    If the time or the number of requests runs out, the remaining jobs count as not read. The next read goes on with
+    these jobs.
+    """
+    before: Memory = previous.memory if previous and previous.memory else Memory()
+    if _is_too_old(options.version):
+        return _blocked_by(Obstacle.VERSION, options, before)
+    session = Session(send, clock, seconds, options)
+    job_list = read_job_list(session, options.meta_keys, before.answers.job_list if before.answers else None)
+    if isinstance(job_list, Failure):
+        if is_denied(job_list) and not job_list.has_foreign_body:
+            return _blocked_by(Obstacle.PERMISSION, options, before)
+        return job_list
+    answers = _read_rest(session, options, job_list, before.answers)
+    if isinstance(answers, Failure):
+        return replace(answers, has_partial_response=True)
+
+    if job_list.invalid_entries:
+        session.report(Failure(FailureReason.DECODE, f"jobs that cannot be decoded: {job_list.invalid_entries}"))
+    if options.is_required and answers.facts.scales.denied:
+        session.report(_SCALING_DENIED)
+    jobs = assemble(answers, before, session.began.wall)
+    return Jobs(
+        by_key=jobs,
+        namespaces=_denied_capabilities(answers),
+        failure=session.failure,
+        omitted={"jobs": job_list.invalid_entries},
+        memory=Memory(answers, jobs),
+    )
+
+
+def _is_too_old(version: str) -> bool:
+    """Return whether Nomad is known to be too old. An unknown version is not."""
+    numbers = major_and_minor(version)
+    return len(numbers) == 2 and numbers < OLDEST_VERSION
+
+
+def _blocked_by(obstacle: Obstacle, options: JobOptions, before: Memory) -> Jobs | Failure:
+    if options.is_required:
+        return OBSTACLES[obstacle]
+    # The memory stays, so that a failed periodic run is still known when the obstacle is gone.
+    return Jobs(obstacle=obstacle, memory=before)
+
+
+def _read_rest(session: Session, options: JobOptions, job_list: JobList, before: Answers | None) -> Answers | Failure:
+    """Read what the list does not say about the selected jobs."""
+    selected = [job for job in job_list.jobs.values() if options.selects(job.key)]
+    namespaces = sorted({job.key.namespace for job in selected})
+    runs = chain.from_iterable(job_list.runs.get(job.key, ()) for job in selected)
+    is_anything_queued = any(job.is_queued for job in chain(selected, runs))
+    old_details = before.details if before else Details()
+    details = read_details(session, namespaces, old_details, is_anything_queued=is_anything_queued)
+    if isinstance(details, Failure):
+        return details
+    facts = read_job_facts(session, selected, job_list, details, before.facts if before else JobFacts())
+    return Answers(job_list, details, facts, options.eligible_nodes)
+
+
+def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:
+    """Return the namespaces that have jobs, each with the capabilities that the token lacks there."""
+    denied_by_namespace = {}
+    for namespace in dict.fromkeys(key.namespace for key in answers.job_list.jobs):
+        denied = set()
+        if namespace in answers.facts.scales.denied:
+            denied.add(Capability.READ_JOB_SCALING)
+        access = answers.details.access.get(namespace)
+        if access and not access.is_granted:
+            denied.add(Capability.READ_JOB)
+        denied_by_namespace[namespace] = frozenset(denied)
+    return denied_by_namespace
+
+
+def _decode_nothing(_: Reply) -> NoReturn:
+    raise ValueError("a single reply does not describe the jobs")
+
+
+JOBS: Source[Jobs] = Source(
+    name="jobs",
+    path=PATH,
+    decode=_decode_nothing,
+    body_limit=BODY_LIMIT,
+    accepts_gzip=True,
+    permission=Capability.LIST_JOBS,
+    role=Role.SERVER,
+    needs_leader=True,
+)
+"""The name under which reads of jobs are counted and logged. ``jobs_poll`` returns the function that sends them."""

@@ -1,0 +1,177 @@
+"""The report on jobs: the answer to the question whether the selected jobs run as they should.
+
+``/health/jobs`` serves the report, and ``check jobs`` prints it. The first of these rules that applies decides:
+
+1. The selection is ambiguous: there is no answer.
+2. A selected job is known to be broken: no.
+3. A selected job, or a region that may have one, was not read: there is no answer.
+4. The selection names something that does not exist: there is no answer.
+5. Otherwise: yes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from nomad_exporter.base.text import list_known
+from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
+from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.report.entries import MAX_ENTRIES, Entry, SelectionReason, gap_entry, job_entry
+from nomad_exporter.jobs.report.messages import (
+    describe_counts,
+    describe_limits,
+    describe_namespaces,
+    describe_regions,
+)
+from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
+from nomad_exporter.jobs.report.survey import Survey, survey_jobs
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.report import SEVERITY, CheckState
+
+_NARROW_REMEDY = "To ask only about the monitored jobs, select their cluster or region."
+_NOT_FOUND_REMEDY = (
+    "Check the spelling, and whether the job was purged (nomad job status -namespace '*'). Nomad hides the namespaces "
+    "in which the token lacks the capability list-jobs."
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobsReport:
+    """The answer about a selection of jobs, with the values behind it."""
+
+    answer: Entry
+    survey: Survey
+    failing: Sequence[Entry] = ()
+    """The first jobs and regions that stand in the way of a yes, the worst first."""
+    age: float | None = None
+    """The seconds since the oldest of the reads that the report rests on; None if there was no read."""
+
+    @property
+    def state(self) -> CheckState:
+        """The state of the answer."""
+        return self.answer.state
+
+
+def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsReport:
+    """Return the report on the selected jobs of these regions. Its cost does not depend on the number of jobs."""
+    selected = [region for region in regions if selection.includes(region.region)]
+    survey = survey_jobs(selected, selection)
+    if not selected:
+        return JobsReport(answer=_without_region(regions, selection), survey=survey)
+    age = max((region.age for region in selected if region.age is not None), default=None)
+    named: list[PlacedJob] = []
+    if selection.job:
+        read = [region for region in selected if region.region in survey.read]
+        named = find_job(read, selection.job, selection.namespace)
+    ambiguity = _find_ambiguity(named, selection)
+    if ambiguity:
+        return JobsReport(answer=ambiguity, survey=survey, age=age)
+    listed = named or _without_explained(survey)
+    # Without -region, a command is about the region of the agent that the user's CLI talks to.
+    with_region_option = bool(selection.region) or len({region.region.name for region in regions}) > 1
+    jobs = _worst_first(
+        job_entry(placed, with_region=survey.has_several_regions, with_region_option=with_region_option)
+        for placed in listed
+    )
+    # A gap comes before the unread jobs, because it may be their cause.
+    failing = _worst_first(entry for entry in (*_gap_entries(survey), *jobs) if not entry.ok)
+    if not failing and not survey.total and (selection.job or selection.namespace):
+        return JobsReport(answer=_not_found(selected, survey, selection), survey=survey, age=age)
+    if selection.job:
+        answer = _answer_about_job(jobs, survey, selection)
+    else:
+        answer = _answer_about_many(survey, selection)
+    if failing:
+        worst = failing[0]
+        answer = replace(answer, state=worst.state, reason=worst.reason, remedy=worst.remedy)
+    return JobsReport(answer=answer, survey=survey, failing=failing[:MAX_ENTRIES], age=age)
+
+
+def _without_explained(survey: Survey) -> list[PlacedJob]:
+    """Return the jobs that are not ok, except the unread jobs of a region whose gap says why they are unread."""
+    with_gap = {region for region, _ in survey.gaps}
+    return [
+        placed
+        for placed in survey.not_ok
+        if placed.judged.verdict.condition is not Condition.UNKNOWN or placed.region not in with_gap
+    ]
+
+
+def _worst_first(entries: Iterable[Entry]) -> list[Entry]:
+    return sorted(entries, key=lambda entry: SEVERITY.index(entry.state))
+
+
+def _answer_about_job(jobs: Sequence[Entry], survey: Survey, selection: JobSelection) -> Entry:
+    """Return the answer about a named job, as if it were yes. ``jobs`` has an entry for each region of the job."""
+    message = " ".join([*(job.message for job in jobs[:MAX_ENTRIES]), *describe_limits(survey, selection)])
+    if len(jobs) == 1:
+        return replace(jobs[0], message=message)
+    return Entry(name=str(selection), state=CheckState.OK, reason=VerdictReason.OK, message=message)
+
+
+def _answer_about_many(survey: Survey, selection: JobSelection) -> Entry:
+    """Return the answer about all jobs or about a namespace, as if it were yes."""
+    sentences = [*describe_counts(survey, selection), *describe_limits(survey, selection)]
+    # A token for some namespaces gets a shorter list without any error, so only the user can notice that.
+    if survey.read and not selection.namespace:
+        sentences.append(describe_namespaces(survey))
+    return Entry(name=str(selection), state=CheckState.OK, reason=VerdictReason.OK, message=" ".join(sentences))
+
+
+def _gap_entries(survey: Survey) -> Iterator[Entry]:
+    for region, gap in survey.gaps:
+        entry = gap_entry(region, gap)
+        if gap.reason is GapReason.NOT_MONITORED and survey.read:
+            entry = replace(entry, remedy=f"{entry.remedy} {_NARROW_REMEDY}")
+        yield entry
+
+
+def _find_ambiguity(named: Sequence[PlacedJob], selection: JobSelection) -> Entry | None:
+    """Return why the jobs with the selected ID may be unrelated, or None if they are one job in several regions."""
+    places = {
+        "cluster": sorted({placed.region.cluster for placed in named}),
+        "namespace": sorted({placed.judged.job.key.namespace for placed in named}),
+    }
+    for kind, names in places.items():
+        if len(names) > 1:
+            message = f"Several {kind}s have a job {selection.job}: {list_known(names)}."
+            remedy = f"Select one {kind}, with &{kind}=NAME or --{kind} NAME."
+            return _no_answer(selection, SelectionReason.AMBIGUOUS_JOB, message, remedy)
+    return None
+
+
+def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> Entry:
+    if not regions:
+        remedy = "Configure an agent or a seed."
+        return _no_answer(selection, GapReason.NOT_MONITORED, "No cluster is known.", remedy)
+    known = sorted({region.region.name for region in regions})
+    message = f"No region is called {selection.region} (known: {list_known(known)})."
+    remedy = "Check the spelling, or add an agent or a seed of that region to --config.file."
+    return _no_answer(selection, SelectionReason.UNKNOWN_REGION, message, remedy)
+
+
+def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSelection) -> Entry:
+    place = describe_regions(survey)
+    if selection.namespace:
+        place = f"namespace {selection.namespace} of {place}"
+    if not selection.job:
+        message = f"No job is seen in {place}. {describe_namespaces(survey)}"
+        return _no_answer(selection, SelectionReason.UNKNOWN_NAMESPACE, message, _NOT_FOUND_REMEDY)
+    message = f"No job has the ID {selection.job} in {place}. {describe_namespaces(survey)}"
+    remedy = _suggest_job(regions, selection.job) or _NOT_FOUND_REMEDY
+    return _no_answer(selection, SelectionReason.UNKNOWN_JOB, message, remedy)
+
+
+def _suggest_job(regions: Sequence[RegionJobs], job_id: str) -> str:
+    """Return a hint if the job is in another namespace, or if the ID is ``NAMESPACE/ID`` as messages write it."""
+    namespace, _, bare_id = job_id.partition("/")
+    similar = find_job(regions, job_id) or find_job(regions, bare_id, namespace)
+    if not similar:
+        return ""
+    key = similar[0].judged.job.key
+    return f"If you mean {key}, select the job {key.id} and the namespace {key.namespace}."
+
+
+def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, remedy: str) -> Entry:
+    return Entry(name=str(selection), state=CheckState.UNKNOWN, reason=reason, message=message, remedy=remedy)

@@ -1,0 +1,178 @@
+"""The entries of a report on jobs: a yes or a no about one job, or the reason why a region has no answer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JudgedJob
+from nomad_exporter.jobs.read.model import Deployment, Group, JobKind
+from nomad_exporter.jobs.report.selection import PlacedJob
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.verdicts.report import CheckState
+
+MAX_ENTRIES = 20
+"""The maximum length of each list in a report."""
+
+NO_REMEDY = VERDICT_REASONS[VerdictReason.OK].remedy
+
+_IDLE_REMEDY = (
+    "If that is intended, do not ask about the job by name: it does not fail a question about all jobs or about its "
+    "namespace. Otherwise, submit the job again as it should run."
+)
+
+_GAPS: Mapping[GapReason, str] = {
+    GapReason.NOT_MONITORED: "are not monitored",
+    GapReason.UNREAD: "have not been fully read",
+    GapReason.OUTDATED: "are outdated",
+}
+
+
+class SelectionReason(StrEnum):
+    """Why a selection has no answer, although the jobs were read. The value is the ``reason`` of a report."""
+
+    UNKNOWN_JOB = "unknown_job"
+    UNKNOWN_NAMESPACE = "unknown_namespace"
+    UNKNOWN_REGION = "unknown_region"
+    AMBIGUOUS_JOB = "ambiguous_job"
+
+
+Reason = VerdictReason | JobState | GapReason | SelectionReason
+"""The reason of an entry. Of ``VerdictReason``, only ``OK`` occurs."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Entry:
+    """An answer about a job, a region or a whole selection."""
+
+    name: str
+    """What the entry is about, for people."""
+    state: CheckState
+    reason: Reason
+    message: str
+    remedy: str = NO_REMEDY
+    labels: Mapping[str, str] = field(default_factory=dict)
+    """The JSON keys that say what the entry is about."""
+    details: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def ok(self) -> bool:
+        """Whether the answer is yes."""
+        return self.state is CheckState.OK
+
+
+def region_name(region: RegionKey) -> str:
+    """Return the name of a region for people, such as ``default/global``."""
+    return f"{region.cluster}/{region.name}"
+
+
+def region_labels(region: RegionKey) -> Mapping[str, str]:
+    """Return the JSON keys that identify a region."""
+    return {"nomad_cluster": region.cluster, "nomad_region": region.name}
+
+
+def job_name(placed: PlacedJob, *, with_region: bool) -> str:
+    """Return the name of a job for people, such as ``shop/web`` or ``shop/web in default/global``."""
+    name = printable(str(placed.judged.job.key))
+    if with_region:
+        return f"{name} in {region_name(placed.region)}"
+    return name
+
+
+def job_labels(placed: PlacedJob) -> Mapping[str, str]:
+    """Return the JSON keys that identify a job. They are the labels of the job's metrics."""
+    key = placed.judged.job.key
+    return {**region_labels(placed.region), "nomad_namespace": key.namespace, "nomad_job": key.id}
+
+
+def gap_entry(region: RegionKey, gap: JobsGap) -> Entry:
+    """Return the entry about a region whose jobs have no verdicts."""
+    return Entry(
+        name=region_name(region),
+        state=CheckState.UNKNOWN,
+        reason=gap.reason,
+        message=f"The jobs of {region_name(region)} {_GAPS[gap.reason]}: {gap.cause}.",
+        remedy=gap.remedy,
+        labels=region_labels(region),
+    )
+
+
+def job_entry(placed: PlacedJob, *, with_region: bool, with_region_option: bool) -> Entry:
+    """Return the entry about one job. A job that was stopped, scaled to 0 or disabled is a no.
+
+    ``with_region`` adds the region to the job's name, and ``with_region_option`` adds it to the remedy's commands.
+    """
+    verdict = placed.judged.verdict
+    state = _check_state(placed.judged)
+    reason: Reason = verdict.state
+    remedy = verdict.remedy_in(placed.region.name if with_region_option else "") or NO_REMEDY
+    if state is CheckState.OK:
+        reason = VerdictReason.OK
+    elif verdict.state in IDLE_STATES:
+        remedy = _IDLE_REMEDY
+    name = job_name(placed, with_region=with_region)
+    return Entry(
+        name=name,
+        state=state,
+        reason=reason,
+        message=f"{name}: {verdict.summary}.",
+        remedy=remedy,
+        labels=job_labels(placed),
+        details=_job_details(placed.judged),
+    )
+
+
+def _check_state(judged: JudgedJob) -> CheckState:
+    verdict = judged.verdict
+    if verdict.condition is Condition.UNKNOWN:
+        return CheckState.UNKNOWN
+    if verdict.ok and verdict.state not in IDLE_STATES:
+        return CheckState.OK
+    return CheckState.CRITICAL
+
+
+def _job_details(judged: JudgedJob) -> Mapping[str, Any]:
+    """Return the values behind the verdict about a job, without the values that are not known."""
+    job = judged.job
+    details: dict[str, Any] = {"kind": job.kind, "state": judged.verdict.state, "condition": judged.verdict.condition}
+    if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
+        details["groups"] = [_group_details(group) for group in job.groups[:MAX_ENTRIES]]
+    if job.deployment:
+        details["deployment"] = deployment_details(job.deployment)
+    if job.runs:
+        details["last_success"] = job.runs.last_success
+        details["last_failure"] = job.runs.last_failure
+    details["due"] = judged.verdict.due
+    return _known(details)
+
+
+def _group_details(group: Group) -> Mapping[str, Any]:
+    return _known(
+        {
+            "task_group": group.name,
+            "wanted": group.wanted,
+            "running": group.running,
+            "starting": group.starting,
+            "queued": group.queued,
+        }
+    )
+
+
+def deployment_details(deployment: Deployment) -> Mapping[str, Any]:
+    """Return a deployment as a JSON object."""
+    return {
+        "status": deployment.status,
+        "version": deployment.version,
+        "wanted": deployment.wanted,
+        "healthy": deployment.healthy,
+    }
+
+
+def _known(values: Mapping[str, Any]) -> Mapping[str, Any]:
+    return {key: value for key, value in values.items() if value is not None}

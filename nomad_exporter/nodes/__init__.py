@@ -1,0 +1,4 @@
+"""The subject ``nodes``: the clients of a region, as its servers know them.
+
+``read/`` asks a server for the list, and ``judge/`` gives each node its condition.
+"""

@@ -1,0 +1,73 @@
+"""The judged nodes of a region, as values. They also hold all that the next judgement needs to remember."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import KW_ONLY, dataclass, field
+from functools import cached_property
+
+from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
+from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nodes.read.node import Drain, Driver, Node
+
+
+@dataclass(frozen=True, slots=True)
+class JudgedNode:
+    """A node and its condition. Times are Unix times."""
+
+    node: Node
+    condition: NodeCondition
+    since: float
+    """When the node got this condition. A replaced node keeps the time of its loss."""
+    is_since_exact: bool
+    """False if the node got this condition at an unknown time before ``since``, which is the time of the first list."""
+    _: KW_ONLY
+    first_seen: float = 0.0
+    """When the node registered."""
+    is_first_seen_exact: bool = False
+    """False if the node registered at an unknown time before ``first_seen``."""
+    loss_index: int = 0
+    """The node's ``modify_index`` when it was first seen without heartbeats. It means nothing for other nodes.
+
+    The index of a disconnected node moves with every missed heartbeat, so it cannot tell when the node was lost.
+    """
+    outdated_drain: Drain | None = None
+    """The last drain that the node had while it was seen eligible."""
+
+    @property
+    def drivers(self) -> tuple[Driver, ...]:
+        """The detected task drivers. A node without heartbeats has none, because their health is not known."""
+        return () if self.condition in GONE else self.node.drivers
+
+    @property
+    def unhealthy_drivers(self) -> tuple[Driver, ...]:
+        """Those of ``drivers`` that are unhealthy."""
+        return tuple(driver for driver in self.drivers if not driver.is_healthy)
+
+
+@dataclass(frozen=True, eq=False)
+class JudgedNodes:
+    """The nodes of a region with their conditions. It equals only itself, because comparing many nodes is slow."""
+
+    answer: Nodes
+    """The list of nodes that was judged."""
+    nodes: tuple[JudgedNode, ...]
+    """The judgement of each of ``answer.current``, sorted by name."""
+    successors: Mapping[str, str] = field(default_factory=dict)
+    """The ID of the node that has taken the place of a dead node, by the dead node's ID."""
+
+    @cached_property
+    def counts(self) -> Mapping[NodeCondition, int]:
+        """The number of nodes in each condition, zeros included."""
+        tally = Counter(judged.condition for judged in self.nodes)
+        return {condition: tally[condition] for condition in NodeCondition}
+
+    @cached_property
+    def with_unhealthy_drivers(self) -> tuple[JudgedNode, ...]:
+        """The nodes that send heartbeats and have an unhealthy task driver."""
+        return tuple(judged for judged in self.nodes if judged.unhealthy_drivers)
+
+    def with_condition(self, *conditions: NodeCondition) -> list[JudgedNode]:
+        """Return the nodes that have one of these conditions."""
+        return [judged for judged in self.nodes if judged.condition in conditions]

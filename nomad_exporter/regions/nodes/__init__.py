@@ -1,1 +1,0 @@
-"""The subject ``nodes``: the clients of a region, as its servers know them."""

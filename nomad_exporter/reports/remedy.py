@@ -1,0 +1,46 @@
+"""Remedies: what to do about an agent, a cluster, a node or a job, and commands that are ready to paste."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import KW_ONLY, dataclass
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.nomad.agent import UNKNOWN_REGION
+
+
+@dataclass(frozen=True, slots=True)
+class Remedy:
+    """Advice in whole sentences, and the command with which to begin."""
+
+    advice: str
+    """It does not repeat the command, so that equal faults of several jobs or nodes can share their advice."""
+
+    command: str = ""
+    _: KW_ONLY
+    is_action: bool = False
+    """Whether the command carries out the last sentence of the advice. Otherwise it only shows something."""
+
+    def __str__(self) -> str:
+        if not self.command:
+            return self.advice
+        lead = "To do that:" if self.is_action else "First look:"
+        return f"{self.advice} {lead} {self.command}"  # A full stop after the command would be pasted with it.
+
+
+def nomad_command(subcommand: str, argument: str = "", *, region: str, options: Mapping[str, str] | None = None) -> str:
+    """Return ``nomad SUBCOMMAND`` for a shell, with the ``options`` that have a value, and then the ``argument``.
+
+    The command names its ``region`` whenever that is known. The exporter cannot know which agent the user's CLI talks
+    to, and it may monitor only one region of a federation.
+    """
+    if region == UNKNOWN_REGION:
+        region = ""
+    all_options = {"region": region, **(options or {})}
+    words = [f"-{name}={value}" for name, value in all_options.items() if value]
+    if argument.startswith("-"):
+        words.append("--")
+    if argument:
+        words.append(argument)
+    return printable(shlex.join(["nomad", *subcommand.split(), *words]))

@@ -1,1 +1,0 @@
-"""The judgement of nodes: whether each client works, was taken out of service, was replaced, or is lost."""

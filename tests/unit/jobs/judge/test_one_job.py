@@ -1,0 +1,406 @@
+"""The verdict about one job: a table of situations, the deadlines, and the commands of the remedies."""
+
+from __future__ import annotations
+
+import math
+import shlex
+
+import pytest
+from msgspec.structs import replace
+
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.states import JOB_STATES, JobState
+from nomad_exporter.jobs.judge.texts import PLACEMENT_CAUSES
+from nomad_exporter.jobs.read.model import JobKey, Outcome, PlacementReason, Schedule
+from tests.support.job_facts import (
+    HOUR,
+    MINUTE,
+    NOON,
+    batch,
+    deployment,
+    group,
+    hourly,
+    parameterized,
+    periodic,
+    runs,
+    service,
+    system,
+)
+from tests.support.sentences import BEFORE_COMMAND
+
+NOW = NOON + 5 * MINUTE
+ELEVEN = NOON - HOUR
+TEN = NOON - 2 * HOUR
+MEMORY = PlacementReason.MEMORY
+
+NO_MEMORY = "1 allocation cannot be placed: no suitable client has enough free memory"
+DEPLOYING = "version 3 is being deployed, 1 of 2 new allocations healthy"
+FAILED = "the deployment of version 3 has failed, 1 of 2 new allocations healthy"
+ROLLED_BACK = "the deployment of version 3 has failed and was rolled back"
+CANARIES = "the canaries of version 3 have waited for promotion since 2026-12-26 12:00 UTC"
+DISCONNECTED = "1 allocation is on a disconnected client"
+NEXT = "the next launch is due at 2026-12-26 13:00 UTC"
+
+SERVICES = {
+    "runs fully": (service(group(2, 2)), "running ok: 2 of 2 running"),
+    "runs without read-job": (
+        service(group(2, 2), has_details=False),
+        "running ok: 2 of 2 running; deployments are not monitored",
+    ),
+    "is being scaled down": (service(group(3, 2)), "running ok: 3 running, 2 wanted"),
+    "runs partly": (service(group(2, 3)), "partly_running degraded: 2 of 3 running"),
+    "replaces some": (
+        service(group(1, 3, starting=1)),
+        "partly_running degraded: 1 of 3 running; 1 starting or restarting",
+    ),
+    "replaces all": (service(group(2, 3, starting=1)), "replacing degraded: 2 of 3 running; 1 starting or restarting"),
+    "starts": (service(group(0, 2, starting=2)), "starting starting: 0 of 2 running; 2 starting or restarting"),
+    "runs nowhere": (service(group(0, 2)), "not_running down: 0 of 2 running; no allocation is starting"),
+    "is dead": (service(group(0, 2), status="dead"), "given_up down: 0 of 2 running; Nomad has given up"),
+    "runs again since the list called it dead": (service(group(2, 2), status="dead"), "running ok: 2 of 2 running"),
+    "is stopped": (
+        service(group(0, 2, queued=2), status="pending", is_stopped=True, deployment=deployment("failed")),
+        "stopped ok: stopped",
+    ),
+    "is scaled to 0": (
+        service(group(0, 0), status="dead", deployment=deployment("failed")),
+        "scaled_to_zero ok: scaled to 0",
+    ),
+    "has one group scaled to 0": (service(group(2, 2), group(0, 0, "old", queued=1)), "running ok: 2 of 2 running"),
+    "has a surplus in one group and nothing in another": (
+        service(group(1, 2, "api"), group(0, 1, "db"), group(9, 2, "web")),
+        "not_running down: 0 of 1 running in group db, 1 of 2 running in group api; no allocation is starting",
+    ),
+    "has one group that starts and one that does not": (
+        service(group(0, 1, "api", starting=1), group(0, 1, "db")),
+        "not_running down: 0 of 1 running in group api, 0 of 1 running in group db; no allocation is starting",
+    ),
+    "cannot be placed": (
+        service(group(0, 1, queued=1, placement_reason=MEMORY), status="pending"),
+        f"unplaceable down: 0 of 1 running; {NO_MEMORY}",
+    ),
+    "cannot be placed, without read-job": (
+        service(group(1, 3, "api", queued=2), group(1, 1, "db"), has_details=False),
+        "unplaceable degraded: 1 of 3 running in group api; "
+        "2 allocations in group api cannot be placed: the reason needs the capability read-job",
+    ),
+    "has a stale queued count": (service(group(2, 2, queued=1)), "running ok: 2 of 2 running"),
+    "is disconnected": (service(group(0, 1, disconnected=1)), f"disconnected down: 0 of 1 running; {DISCONNECTED}"),
+    "is disconnected, and the list calls it dead": (
+        service(group(0, 1, disconnected=1), status="dead"),
+        f"disconnected down: 0 of 1 running; {DISCONNECTED}",
+    ),
+    "is disconnected and replaced": (
+        service(group(2, 2, disconnected=1)),
+        f"running ok: 2 of 2 running; {DISCONNECTED}",
+    ),
+    "is disconnected and cannot be replaced": (
+        service(group(1, 2, disconnected=1, queued=1, placement_reason=MEMORY)),
+        f"unplaceable degraded: 1 of 2 running; {NO_MEMORY}; {DISCONNECTED}",
+    ),
+    "never became healthy": (
+        service(group(2, 2, unhealthy=1), has_details=False),
+        "unhealthy faulty: 2 of 2 running; 1 allocation did not become healthy",
+    ),
+    "has no counts": (service(group(None), status="dead", is_read=False), "unread unknown: allocations not read"),
+    "has no groups": (service(), "unread unknown: allocations not read"),
+    "runs, but lacks facts": (service(group(2, 2), is_read=False), "unread unknown: not read completely"),
+    "runs partly, and lacks facts": (service(group(1, 2), is_read=False), "partly_running degraded: 1 of 2 running"),
+}
+
+DEPLOYMENTS = {
+    "rolls": (
+        service(group(1, 2, unhealthy=1), deployment=deployment("running")),
+        f"deploying ok: 1 of 2 running; {DEPLOYING}",
+    ),
+    "is the first": (
+        service(group(0, 2, starting=2), deployment=deployment("running")),
+        f"starting starting: 0 of 2 running; 2 starting or restarting; {DEPLOYING}",
+    ),
+    "runs nothing": (
+        service(group(0, 2), deployment=deployment("running")),
+        f"not_running down: 0 of 2 running; no allocation is starting; {DEPLOYING}",
+    ),
+    "cannot place the new version": (
+        service(group(2, 2, queued=1, placement_reason=MEMORY), deployment=deployment("running")),
+        f"unplaceable faulty: 2 of 2 running; {NO_MEMORY}; {DEPLOYING}",
+    ),
+    "counts replaced allocations as healthy": (
+        service(group(1, 2, queued=1), deployment=replace(deployment("running"), healthy=2)),
+        "unplaceable degraded: 1 of 2 running; "
+        "1 allocation cannot be placed: the reason is not known; version 3 is being deployed",
+    ),
+    "hides no disconnected client": (
+        service(group(1, 2, disconnected=1), deployment=deployment("running")),
+        f"disconnected degraded: 1 of 2 running; {DISCONNECTED}; {DEPLOYING}",
+    ),
+    "is stuck": (
+        service(group(2, 2), deployment=deployment("running", ELEVEN)),
+        "deployment_stuck faulty: 2 of 2 running; "
+        "the deployment of version 3 has been stuck since 2026-12-26 11:00 UTC, 1 of 2 new allocations healthy",
+    ),
+    "waits for promotion": (
+        service(group(2, 2), deployment=deployment("awaiting_promotion")),
+        f"awaiting_promotion ok: 2 of 2 running; {CANARIES}",
+    ),
+    "waits for promotion and hides no loss": (
+        service(group(1, 2), deployment=deployment("awaiting_promotion")),
+        f"partly_running degraded: 1 of 2 running; {CANARIES}",
+    ),
+    "is paused": (
+        service(group(2, 2), deployment=deployment("paused", TEN)),
+        "deployment_paused ok: 2 of 2 running; the deployment of version 3 is paused, 1 of 2 new allocations healthy",
+    ),
+    "waits for a region": (
+        service(group(2, 2), deployment=deployment("waiting_for_region", TEN)),
+        "deploying ok: 2 of 2 running; the deployment of version 3 waits for another region",
+    ),
+    "has failed": (
+        service(group(2, 2, unhealthy=1), deployment=deployment("failed")),
+        f"deployment_failed faulty: 2 of 2 running; {FAILED}",
+    ),
+    "has failed and lost an allocation": (
+        service(group(2, 3), deployment=deployment("failed")),
+        f"deployment_failed degraded: 2 of 3 running; {FAILED}",
+    ),
+    "has failed and left nothing": (
+        service(group(0, 2), status="dead", deployment=deployment("failed")),
+        f"given_up down: 0 of 2 running; Nomad has given up; {FAILED}",
+    ),
+    "is being rolled back": (
+        service(group(1, 2, starting=1), deployment=deployment("rolled_back")),
+        f"rolled_back ok: 1 of 2 running; {ROLLED_BACK}",
+    ),
+    "was rolled back and hides no loss": (
+        service(group(1, 2), deployment=deployment("rolled_back")),
+        f"partly_running degraded: 1 of 2 running; {ROLLED_BACK}",
+    ),
+    "was rolled back long ago and hides no restart": (
+        service(group(1, 2, starting=1), deployment=deployment("rolled_back", TEN)),
+        f"replacing degraded: 1 of 2 running; 1 starting or restarting; {ROLLED_BACK}",
+    ),
+}
+
+SYSTEM_JOBS = {
+    "runs": (system(group(3, starting=1), missing_nodes=()), "running ok: 3 running"),
+    "runs without read-job": (
+        system(group(3), has_details=False),
+        "running ok: 3 running; failures on single nodes are not monitored",
+    ),
+    "is missing": (
+        system(group(1), missing_nodes=("c2", "c3")),
+        "missing_on_node degraded: 1 running; failed and missing on c2, c3",
+    ),
+    "is missing during a deployment": (
+        system(group(1), missing_nodes=("c2",), deployment=deployment("running")),
+        f"missing_on_node degraded: 1 running; failed and missing on c2; {DEPLOYING}",
+    ),
+    "has failed everywhere": (
+        system(group(0), missing_nodes=("c1",)),
+        "not_running down: 0 running; failed and missing on c1",
+    ),
+    "has groups that run nowhere": (
+        system(group(2), group(0, name="bsd"), group(0, name="mac")),
+        "not_running down: 0 running in groups bsd, mac; no client matches the job, or its allocations have failed",
+    ),
+    "does not fit on a node": (
+        system(group(2, queued=1, placement_reason=MEMORY)),
+        f"unplaceable degraded: 2 running; {NO_MEMORY}",
+    ),
+    "is disconnected": (
+        system(group(1, disconnected=2)),
+        "disconnected degraded: 1 running; 2 allocations are on disconnected clients",
+    ),
+    "is scaled to 0": (system(group(0, 0)), "scaled_to_zero ok: scaled to 0"),
+}
+
+BATCH_JOBS = {
+    "runs": (batch(group(2)), "running ok: not finished, 2 running"),
+    "works through its queue": (batch(group(2, queued=8)), "running ok: not finished, 2 running; 8 allocations queued"),
+    "cannot be placed": (
+        batch(group(0, queued=1, placement_reason=MEMORY)),
+        f"unplaceable faulty: not finished, 0 running; {NO_MEMORY}",
+    ),
+    "is disconnected": (
+        batch(group(0, disconnected=1)),
+        f"disconnected faulty: not finished, 0 running; {DISCONNECTED}",
+    ),
+    "has succeeded": (batch(group(0, queued=1), status="dead", outcome=Outcome.SUCCESS), "succeeded ok: completed"),
+    "has failed": (
+        batch(group(0), status="dead", outcome=Outcome.FAILURE),
+        "failed faulty: ended with failed or lost allocations; Nomad does not try again",
+    ),
+    "has ended": (
+        batch(group(0), status="dead", outcome=Outcome.UNCLEAR),
+        "ended ok: ended with an unclear result; no allocation was placed, or some failed and others completed",
+    ),
+    "is parameterized": (parameterized(), "parameterized ok: parameterized; its runs are not monitored"),
+}
+
+PERIODIC_JOBS = {
+    "has no result": (periodic(runs()), f"scheduled ok: no result of a run is known; {NEXT}"),
+    "has its first run": (
+        periodic(runs(active=1, oldest_active=NOON), group(1)),
+        f"scheduled ok: no result of a run is known; 1 run active; {NEXT}",
+    ),
+    "has recovered": (
+        periodic(runs(last_success=NOON, last_failure=ELEVEN, last_unclear=TEN)),
+        f"succeeded ok: the run of 2026-12-26 12:00 UTC succeeded; {NEXT}",
+    ),
+    "has failed": (
+        periodic(runs(last_success=TEN, last_failure=NOON)),
+        "failed faulty: the run of 2026-12-26 12:00 UTC failed; "
+        f"the last success was the run of 2026-12-26 10:00 UTC; {NEXT}",
+    ),
+    "stays failed after an unclear run and during a new run": (
+        periodic(runs(last_failure=TEN, last_unclear=ELEVEN, active=1, oldest_active=NOON), group(1)),
+        f"failed faulty: the run of 2026-12-26 10:00 UTC failed; no successful run is known; 1 run active; {NEXT}",
+    ),
+    "has an unclear run": (
+        periodic(runs(last_success=ELEVEN, last_unclear=NOON)),
+        "ended ok: the run of 2026-12-26 12:00 UTC ended with an unclear result; "
+        f"the last success was the run of 2026-12-26 11:00 UTC; {NEXT}",
+    ),
+    "is overdue": (
+        periodic(runs(ELEVEN, last_success=ELEVEN)),
+        "overdue faulty: overdue; a launch was due at 2026-12-26 12:00 UTC",
+    ),
+    "is overdue after a failure": (
+        periodic(runs(ELEVEN, last_failure=ELEVEN)),
+        "overdue faulty: overdue; a launch was due at 2026-12-26 12:00 UTC; the run of 2026-12-26 11:00 UTC failed",
+    ),
+    "may have been blocked by a run whose end is unread": (
+        periodic(runs(ELEVEN, last_success=ELEVEN), is_read=False),
+        "unread unknown: not read completely",
+    ),
+    "has failed, and lacks facts": (
+        periodic(runs(last_failure=NOON), schedule=None, is_read=False),
+        "failed faulty: the run of 2026-12-26 12:00 UTC failed; no successful run is known",
+    ),
+    "hangs": (
+        periodic(runs(active=1, oldest_active=TEN), group(1), schedule=hourly(prohibits_overlap=True)),
+        "run_hangs faulty: blocked by a run; "
+        "the run of 2026-12-26 10:00 UTC has not ended, and a launch was due at 2026-12-26 11:00 UTC",
+    ),
+    "may overlap": (
+        periodic(runs(active=3, oldest_active=TEN), group(2, queued=1)),
+        f"scheduled ok: no result of a run is known; 3 runs active; 1 allocation queued; {NEXT}",
+    ),
+    "cannot place its run": (
+        periodic(runs(active=1, oldest_active=NOON), group(0, queued=1, placement_reason=MEMORY)),
+        f"unplaceable faulty: 1 run waiting; {NO_MEMORY}",
+    ),
+    "is disabled after a failure": (
+        periodic(runs(TEN, last_failure=TEN), schedule=hourly(is_enabled=False)),
+        "disabled ok: disabled; the run of 2026-12-26 10:00 UTC failed",
+    ),
+    "is stopped after a failure": (periodic(runs(TEN, last_failure=TEN), is_stopped=True), "stopped ok: stopped"),
+    "is seen without read-job": (
+        periodic(runs(TEN, last_success=TEN), schedule=None, has_details=False),
+        "succeeded ok: the run of 2026-12-26 10:00 UTC succeeded; the schedule is not monitored",
+    ),
+    "has an unknown schedule": (
+        periodic(runs(TEN), schedule=Schedule(crons=("0 0 LW * *",))),
+        "scheduled ok: no result of a run is known; "
+        "the schedule gives no due time, so missed launches are not detected",
+    ),
+    "has unread runs": (periodic(None), "unread unknown: runs not read"),
+}
+
+TABLES = {
+    "service": SERVICES,
+    "deployment": DEPLOYMENTS,
+    "system job": SYSTEM_JOBS,
+    "batch job": BATCH_JOBS,
+    "periodic job": PERIODIC_JOBS,
+}
+SITUATIONS = {f"{kind} {name}": case for kind, table in TABLES.items() for name, case in table.items()}
+
+
+@pytest.mark.parametrize(("job", "expected"), SITUATIONS.values(), ids=SITUATIONS)
+def test_situation(job, expected):
+    verdict = judge_job(job, NOW)
+
+    assert f"{verdict.state} {verdict.condition}: {verdict.summary}" == expected
+
+
+def test_every_state_has_a_situation_and_a_meaning():
+    assert {judge_job(job, NOW).state for job, _ in SITUATIONS.values()} == set(JobState)
+    assert list(JOB_STATES) == list(JobState)
+
+
+def test_every_reason_for_a_failed_placement_has_a_text():
+    assert set(PLACEMENT_CAUSES) == set(PlacementReason)
+
+
+@pytest.mark.parametrize(
+    ("job", "minutes", "before", "after"),
+    [
+        (service(group(2, 2), deployment=deployment("running", NOON, HOUR)), 62, "deploying", "deployment_stuck"),
+        (service(group(2, 2), deployment=deployment("running", NOON, 0)), 12, "deploying", "deployment_stuck"),
+        (service(group(1, 2, starting=1), deployment=deployment("rolled_back")), 12, "rolled_back", "replacing"),
+        (periodic(runs()), 62, "scheduled", "overdue"),
+        (
+            periodic(runs(active=1, oldest_active=NOON), group(1), schedule=hourly(prohibits_overlap=True)),
+            62,
+            "scheduled",
+            "run_hangs",
+        ),
+    ],
+)
+def test_verdict_says_when_it_changes(job, minutes, before, after):
+    deadline = NOON + minutes * MINUTE
+    early = judge_job(job, deadline - 1)
+    late = judge_job(job, deadline)
+
+    assert (early.state, early.valid_until) == (before, deadline)
+    assert (late.state, late.valid_until) == (after, math.inf)
+
+
+@pytest.mark.parametrize(
+    ("situation", "due"),
+    [
+        ("has recovered", NOON + HOUR),
+        ("is overdue", NOON),
+        ("hangs", ELEVEN),
+        ("is disabled after a failure", None),
+        ("is stopped after a failure", None),
+        ("may have been blocked by a run whose end is unread", None),
+    ],
+)
+def test_due_time(situation, due):
+    job, _ = PERIODIC_JOBS[situation]
+
+    assert judge_job(job, NOW).due == due
+
+
+@pytest.mark.parametrize(
+    ("situation", "ending"),
+    [
+        ("service is dead", f"run the job again. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
+        ("deployment waits for promotion", "promote them: nomad job promote -namespace=shop pay"),
+        ("system job has failed everywhere", f"with the clients. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
+        ("periodic job is overdue", "a run now: nomad job periodic force -namespace=shop pay"),
+        ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
+    ],
+)
+def test_remedy_ends_with_a_command(situation, ending):
+    job, _ = SITUATIONS[situation]
+
+    assert judge_job(job, NOW).remedy.endswith(ending)
+
+
+@pytest.mark.parametrize(
+    ("job_id", "arguments"),
+    [
+        ("it's<b>$HOME;`id`", ["it's<b>$HOME;`id`"]),
+        ("заказы/a?b%{0}", ["заказы/a?b%{0}"]),
+        ("-verbose", ["--", "-verbose"]),
+        ("a\nreboot", ["a reboot"]),
+    ],
+)
+def test_job_id_is_one_argument_of_the_command(job_id, arguments):
+    remedy = judge_job(service(group(0, 1), key=JobKey("-team", job_id)), NOW).remedy
+
+    _, command = remedy.split(BEFORE_COMMAND)
+    assert shlex.split(command) == ["nomad", "job", "status", "-namespace=-team", *arguments]

@@ -1,0 +1,126 @@
+"""What holds for the verdict about any job, also for combinations of facts that no table lists."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.states import JOB_STATES, Condition, JobState
+from nomad_exporter.jobs.read.model import (
+    DeploymentStatus,
+    Group,
+    Job,
+    JobKey,
+    JobKind,
+    Outcome,
+    PlacementReason,
+    Runs,
+    Schedule,
+)
+from tests.support.job_facts import HOUR, MINUTE, NOON, deployment
+
+TIMES = (NOON - 48 * HOUR, NOON - HOUR, NOON - MINUTE, NOON + HOUR)
+NAMES = ("app", "-x", "a\nb", "{0}%s", "日本\u202e")
+RARELY = (0, 0, 0, 0, 1, 2)
+
+
+def random_job(chance: random.Random) -> Job:
+    pick = chance.choice
+    kind = pick([*JobKind, JobKind.SERVICE, JobKind.SERVICE])
+    groups = tuple(
+        Group(
+            name=name,
+            wanted=pick([None, *range(4), *range(4)]) if kind is JobKind.SERVICE else None,
+            running=pick([None, *range(4), *range(4)]),
+            starting=pick(RARELY),
+            queued=pick(RARELY),
+            disconnected=pick(RARELY),
+            unhealthy=pick(RARELY),
+            placement_reason=pick([None, *PlacementReason]),
+        )
+        for name in chance.sample(NAMES, pick([0, 1, 1, 1, 2, 3]))
+    )
+    launches = {
+        name: pick([None, *TIMES]) for name in ("oldest_active", "last_success", "last_failure", "last_unclear")
+    }
+    schedule = Schedule(
+        crons=pick([(), ("@daily",), ("*/5 * * * *",), ("nonsense",)]),
+        is_enabled=chance.random() < 0.9,
+        prohibits_overlap=chance.random() < 0.5,
+    )
+    return Job(
+        key=JobKey("default", pick(NAMES)),
+        kind=kind,
+        type="any",
+        status=pick(["pending", "running", "running", "dead"]),
+        is_stopped=chance.random() < 0.05,
+        groups=groups,
+        is_read=chance.random() < 0.9,
+        has_details=chance.random() < 0.8,
+        deployment=pick([None, deployment(pick(list(DeploymentStatus)), pick(TIMES))]),
+        missing_nodes=pick([None, (), (pick(NAMES),)]) if kind is JobKind.SYSTEM else None,
+        outcome=pick([None, *Outcome]),
+        runs=Runs(active=pick([0, 1]), idle_since=pick(TIMES), **launches),
+        schedule=pick([None, schedule, schedule]),
+    )
+
+
+@pytest.fixture(scope="module")
+def judged():
+    chance = random.Random(1)  # noqa: S311 - the cases must be the same in every run
+    jobs = [random_job(chance) for _ in range(4000)]
+    return [(job, judge_job(job, NOON)) for job in jobs]
+
+
+@pytest.fixture(scope="module")
+def called_ok(judged):
+    return [job for job, verdict in judged if verdict.ok and not job.is_stopped]
+
+
+def test_cases_reach_every_state(judged):
+    assert {verdict.state for _, verdict in judged} == set(JobState)
+
+
+def test_job_is_never_ok_while_a_wanted_group_runs_nowhere(called_ok):
+    for job in called_ok:
+        if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
+            assert job.groups, job
+            assert all(group.running or group.wanted == 0 for group in job.groups), job
+
+
+def test_only_a_rolling_update_excuses_missing_allocations(called_ok):
+    for job in called_ok:
+        short = [group for group in job.groups if group.wanted and group.running < group.wanted]
+        if short:
+            assert job.deployment.status in (DeploymentStatus.RUNNING, DeploymentStatus.ROLLED_BACK), job
+            assert not any(group.queued or group.disconnected for group in short), job
+
+
+def test_job_that_lacks_facts_is_never_ok(called_ok):
+    assert all(job.is_read for job in called_ok)
+
+
+def test_job_is_down_only_if_a_group_has_nothing_running_or_starting(judged):
+    for job, verdict in judged:
+        if verdict.condition is Condition.DOWN:
+            assert any(group.wanted != 0 and group.running == group.starting == 0 for group in job.groups), job
+
+
+def test_condition_is_one_that_the_table_of_states_lists(judged):
+    for job, verdict in judged:
+        assert verdict.condition in JOB_STATES[verdict.state].conditions, job
+
+
+def test_every_fault_has_a_command_and_every_text_is_one_line(judged):
+    for job, verdict in judged:
+        assert verdict.ok or "nomad job " in verdict.remedy, job
+        assert verdict.finding, job
+        assert (verdict.summary + verdict.remedy).isprintable(), job
+
+
+def test_verdict_stays_the_same_until_it_expires(judged):
+    for job, verdict in judged:
+        assert verdict.valid_until > NOON, job
+        assert judge_job(job, min(verdict.valid_until - 1, NOON + 10_000 * HOUR)) == verdict, job
