@@ -66,7 +66,7 @@ def _cluster_event(old: KnownCluster | None, new: KnownCluster) -> ClusterEvent:
         voters = Voters(quorum.count.total, quorum.voters_by_health, quorum.count.quorum_size)
     conflict = None
     if new.status is ClusterStatus.CONFLICTING:
-        conflict = Conflict(state.agents, cluster_verdict(state).remedy)
+        conflict = Conflict(state.agents, str(cluster_verdict(state).remedy))
     return ClusterEvent(
         name=state.name,
         region=state.region,

@@ -9,6 +9,7 @@ from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
@@ -40,7 +41,8 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
         if lacks_servers or (needs_clients and lacks_clients):
             failure = region.inventory.failure
             message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
-            return Verdict(question, VerdictReason.NOT_DISCOVERED, message, failure_remedy(failure))
+            remedy = Remedy(failure_remedy(failure)) if failure else None
+            return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
     return None
 
 
@@ -56,7 +58,7 @@ def _find_refused_region(question: Question, discovery: Discovery) -> Verdict | 
     if not any(region.has_only_refused_servers for region in discovery.regions.values()):
         return None
     message = f"Every server of {discovery.cluster} is refused."
-    remedy = " ".join(_describe_refusals(discovery))
+    remedy = Remedy(" ".join(_describe_refusals(discovery)))
     return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
 
@@ -69,7 +71,7 @@ def _find_refused_agent(question: Question, discovery: Discovery, names: Collect
             name = discovery.agent_name(agent.name, region_name)
             if name in names:
                 message = f"The agent {name} of {discovery.cluster} is refused."
-                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, REFUSAL_REMEDIES[admission])
+                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(REFUSAL_REMEDIES[admission]))
     return None
 
 

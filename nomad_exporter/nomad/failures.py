@@ -143,69 +143,69 @@ class Failure:
 
 
 @dataclass(frozen=True, slots=True)
-class Remedy:
+class FailureRow:
     """The meaning of a reason, and what to do: first the check, then the fix. Both are plain text, not Markdown."""
 
     meaning: str
     remedy: str
 
 
-FAILURE_REASONS: dict[FailureReason, Remedy] = {
-    FailureReason.DNS: Remedy(
+FAILURE_REASONS: dict[FailureReason, FailureRow] = {
+    FailureReason.DNS: FailureRow(
         "The host name of the agent could not be resolved.",
         "Check that the host name resolves on the machine or in the pod of the exporter. "
         "Then correct the agent's address or the DNS configuration.",
     ),
-    FailureReason.PROXY: Remedy(
+    FailureReason.PROXY: FailureRow(
         "The proxy set by --nomad.proxy could not be reached, or refused to forward the poll.",
         "Check the proxy's address, the user and password in it, and the proxy's rules for the agent's port. "
         "For an agent with TLS, the proxy must allow CONNECT to that port.",
     ),
-    FailureReason.REFUSED: Remedy(
+    FailureReason.REFUSED: FailureRow(
         "The agent refused the connection (nothing listens at its address, or its Unix socket does not exist).",
         "Check that the agent is running and that its address and port are right. "
         "Then start the agent or correct the address. "
         "An agent that is starting opens its HTTP port only after its first setup.",
     ),
-    FailureReason.UNREACHABLE: Remedy(
+    FailureReason.UNREACHABLE: FailureRow(
         "The address of the agent cannot be reached (no route, or not a usable address).",
         "Check the address, routes, firewalls and network policies between the exporter and the agent. "
         "Then correct the address or open the path.",
     ),
-    FailureReason.RESET: Remedy(
+    FailureReason.RESET: FailureRow(
         "The connection was closed before the response was complete.",
         "Check the agent's log for a restart. If a proxy between the exporter and the agent closes connections, bypass "
         "the proxy. If the agent has too many connections from the exporter's address, raise Nomad's limit "
         "http_max_conns_per_client.",
     ),
-    FailureReason.TIMEOUT: Remedy(
+    FailureReason.TIMEOUT: FailureRow(
         "The agent sent no complete response within --poll.timeout.",
         "Check the agent's log and load. On a client, also check its connection to the servers: with ACLs on, a "
         "client that cannot reach a server cannot validate a token and does not answer /v1/agent/self. "
         "Then restore the connection, reduce the load, or raise --poll.timeout.",
     ),
-    FailureReason.TLS: Remedy(
+    FailureReason.TLS: FailureRow(
         "The exporter and the agent did not agree on TLS (certificate rejected, or plain HTTP on one side).",
         "Check that the agent's address starts with https:// only if the agent has TLS on. "
         "Then set --nomad.ca-file to the CA of the agent's certificate, and --nomad.server-name to a name in that "
         "certificate, such as server.global.nomad. "
         "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file.",
     ),
-    FailureReason.CERTIFICATE_EXPIRED: Remedy(
+    FailureReason.CERTIFICATE_EXPIRED: FailureRow(
         "The agent's certificate, the certificate of its CA, or the exporter's client certificate has expired.",
         "Check the expiry times of the agent's certificate and of its CA, or of --nomad.cert-file if the message names "
         "the client certificate (openssl x509 -noout -enddate -in FILE). "
         "Renew the expired certificate, then reload the agent; the exporter reads its own files again. "
         "If none has expired, correct the clock of the agent or the exporter.",
     ),
-    FailureReason.CREDENTIALS: Remedy(
+    FailureReason.CREDENTIALS: FailureRow(
         "The agent was not polled: a credential file cannot be used, or the connection is not permitted.",
         "Check that the file in the message is complete, and readable by the exporter. If the message names a setting "
         "instead of a file, the path in that setting leads to no file. If the message names no file and no setting, "
         "check the permissions of the agent's socket and the firewall. Then correct the file or the permissions; the "
         "next poll uses them.",
     ),
-    FailureReason.UNAUTHORIZED: Remedy(
+    FailureReason.UNAUTHORIZED: FailureRow(
         "The agent rejected the token, or the token lacks a permission.",
         "Check that the token exists, has not expired, and has the right policy: agent:read for /v1/agent/self, "
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
@@ -214,12 +214,12 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "everything else about jobs. "
         "Extend the policy or replace the token; see docs/security.md.",
     ),
-    FailureReason.REDIRECT: Remedy(
+    FailureReason.REDIRECT: FailureRow(
         "The agent returned a redirect, which the exporter never follows.",
         "Check whether a proxy or another service listens at the agent's address. "
         "Then set the address of the agent itself.",
     ),
-    FailureReason.STATUS: Remedy(
+    FailureReason.STATUS: FailureRow(
         "The agent returned an unexpected HTTP status.",
         "Check the agent's log, and the status in the message. With 404, correct the address, or upgrade a Nomad that "
         "lacks the endpoint (/v1/agent/health exists since Nomad 0.7). With 429, raise http_max_conns_per_client, "
@@ -227,37 +227,37 @@ FAILURE_REASONS: dict[FailureReason, Remedy] = {
         "server responds to that client. With 500 from /v1/operator/autopilot/health, raise raft_protocol to 3 on "
         "every server, or unset --poll.autopilot.",
     ),
-    FailureReason.GATEWAY: Remedy(
+    FailureReason.GATEWAY: FailureRow(
         "A gateway in front of the agent (a proxy or load balancer) returned 502, 503 or 504 without a response of "
         "Nomad. The agent is probably down, so this counts as no response.",
         "Check the agent's process and log, then the gateway's log and its route to the agent. "
         "Then start the agent or repair the gateway, or set the address of the agent itself.",
     ),
-    FailureReason.PROTOCOL: Remedy(
+    FailureReason.PROTOCOL: FailureRow(
         "The response is not valid HTTP, has a compression that the exporter did not ask for, or has a damaged gzip "
         "stream. The exporter asks for gzip only for the lists of a region, such as its nodes and jobs.",
         "Check what listens at the agent's address: Nomad's HTTP API has port 4646 by default. "
         "Then correct the address, or bypass a proxy that alters responses.",
     ),
-    FailureReason.TOO_LARGE: Remedy(
+    FailureReason.TOO_LARGE: FailureRow(
         "The response is larger than the exporter accepts, or lists too many servers, nodes or jobs.",
         "Check that a Nomad agent listens at this address. If another service listens there, correct the address. "
         "Otherwise your cluster exceeds a limit of the exporter that no setting changes, so please report the size of "
         "the response as a bug.",
     ),
-    FailureReason.DECODE: Remedy(
+    FailureReason.DECODE: FailureRow(
         "The response is not what a Nomad agent returns from this endpoint.",
         "Check that a Nomad agent listens at this address. "
         "Then correct the address or, for a Nomad agent, report its version as a bug.",
     ),
-    FailureReason.OTHER_AGENT: Remedy(
+    FailureReason.OTHER_AGENT: FailureRow(
         "A Nomad agent with another ID answers at the address that discovery has for the agent. Its answers are "
         "discarded.",
         "Check whether the machine was replaced. If it was, wait a minute until discovery has found the new agent. "
         "Otherwise the address that the agent advertises leads the exporter to another agent. In that case, correct "
         "the agent's advertise.http, or list the agent with its right address in --config.file.",
     ),
-    FailureReason.INTERNAL: Remedy(
+    FailureReason.INTERNAL: FailureRow(
         "The poll failed because of the exporter itself: it lacks open files or threads, or has a bug.",
         "Check the message. If the exporter lacks resources, raise its limits (LimitNOFILE= and TasksMax= in a systemd "
         "unit). Otherwise report a bug, and include the line 'internal error' from the exporter's log.",

@@ -29,6 +29,10 @@ class Remedy:
         return f"{self.advice} {lead} {self.command}"  # A full stop after the command would be pasted with it.
 
 
+NO_REMEDY = Remedy("None.")
+"""The remedy if there is nothing to do."""
+
+
 def nomad_command(subcommand: str, argument: str = "", *, region: str, options: Mapping[str, str] | None = None) -> str:
     """Return ``nomad SUBCOMMAND`` for a shell, with the ``options`` that have a value, and then the ``argument``.
 

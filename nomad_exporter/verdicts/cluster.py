@@ -16,6 +16,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.live import may_listen_elsewhere
 from nomad_exporter.verdicts.quorum.leader import Leader
@@ -31,10 +32,10 @@ from nomad_exporter.verdicts.verdict import Verdict
 TOLERANT_VOTERS = 3
 """The smallest number of voters with which a cluster survives the loss of a voter."""
 
-NAME_EACH_SERVER = "Set another name for each server (name in Nomad's configuration), then restart it."
+NAME_EACH_SERVER = Remedy("Set another name for each server (name in Nomad's configuration), then restart it.")
 """The remedy if several servers have one name."""
 
-LIST_THE_SERVERS = (
+LIST_THE_SERVERS = Remedy(
     "Stop no server. Name a server as the seed, so that discovery learns the port of its HTTP API. If the servers "
     "differ in that port, list them under agents in --config.file."
 )

@@ -28,7 +28,7 @@ def to_dict(report: Report) -> Mapping[str, Any]:
         **report.labels,
         "reason": verdict.reason,
         "message": verdict.message,
-        "remedy": verdict.remedy,
+        "remedy": str(verdict.remedy),
         "details": report.details,
     }
     if report.ages is not None:
@@ -87,4 +87,4 @@ def summarize(question: str, agents: int, healthy: int, failing: Sequence[Report
 
 def _summary(message: str, deciding: Verdict) -> dict[str, Any]:
     """Return a summary with ``message``, and with the answer, the reason and the remedy of the ``deciding`` verdict."""
-    return {"ok": deciding.ok, "reason": deciding.reason, "message": message, "remedy": deciding.remedy}
+    return {"ok": deciding.ok, "reason": deciding.reason, "message": message, "remedy": str(deciding.remedy)}

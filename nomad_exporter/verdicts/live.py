@@ -10,20 +10,21 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets, poll_reason
 
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
-_NEVER_REACHED_SERVER = (
+_NEVER_REACHED_SERVER = Remedy(
     "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
     "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
     "list its address under agents in --config.file."
 )
 """The remedy if a discovered server has never answered at its address."""
 
-_NEVER_REACHED_CLIENT = (
+_NEVER_REACHED_CLIENT = Remedy(
     "Check that the agent runs (systemctl status nomad), because the servers may need minutes to notice a failure. "
     "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
     "list its address under agents in --config.file. If the client is behind NAT, leave it out with "
@@ -31,7 +32,7 @@ _NEVER_REACHED_CLIENT = (
 )
 """The remedy if a discovered client has never answered at its address."""
 
-_DISCONNECTED = (
+_DISCONNECTED = Remedy(
     "Check the network to the client first, because the client and its allocations may still run. Start the agent "
     "only if it does not run (systemctl status nomad)."
 )
@@ -114,7 +115,7 @@ def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure
     if failure is None:
         return Verdict(question, VerdictReason.POLL_ERROR, message)
     reason = poll_reason(failure)
-    remedy = failure_remedy(failure) if reason is VerdictReason.POLL_ERROR else ""
+    remedy = Remedy(failure_remedy(failure)) if reason is VerdictReason.POLL_ERROR else None
     is_silent = reason is VerdictReason.UNRESPONSIVE or failure.reason is FailureReason.UNREACHABLE
     registration = snapshot.agent.registration
     if registration is None or not is_silent:

@@ -15,6 +15,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import AgentSelf, Health, Role, find_own_server, is_nonvoter
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.live import failed_poll_verdict
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
@@ -26,13 +27,13 @@ HEALTH_MESSAGES = {
 }
 """For each role, the lower-case phrases in Nomad's message about a failed health check, and the reasons they mean."""
 
-NOT_STORING = (
+NOT_STORING = Remedy(
     "Check the server's disk first (df -h), then its log. Free the disk or repair it, then restart the server. Stop no "
     "other server until this one is ready."
 )
 """The remedy if a server stores no new entries."""
 
-NOT_APPLYING = "Save the server's log, then restart the server. Stop no other server until this one is ready."
+NOT_APPLYING = Remedy("Save the server's log, then restart the server. Stop no other server until this one is ready.")
 """The remedy if the state machine of a server hangs."""
 
 SHORT_ID = 8
@@ -135,7 +136,7 @@ def find_identity_problem(question: Question, snapshot: Snapshot) -> Verdict | N
     has_other_role = agent.is_discovered and not agent.is_client and snapshot.roles == {Role.CLIENT}
     if snapshot.other_agent or has_other_role:
         message = f"Another agent than {agent.name} answers at {agent.address}."
-        return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, failure_remedy(OTHER_AGENT))
+        return Verdict(question, VerdictReason.SEVERAL_AGENTS, message, Remedy(failure_remedy(OTHER_AGENT)))
     if snapshot.identity.has_several:
         ids = format_list([agent_id[:SHORT_ID] for agent_id in reversed(snapshot.identity.ids)])
         message = f"Several agents answer at the agent's address (IDs {ids})."

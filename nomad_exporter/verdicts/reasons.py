@@ -11,6 +11,7 @@ from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
+from nomad_exporter.reports.remedy import NO_REMEDY
 
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 
@@ -83,7 +84,7 @@ _QUORUM = (Question.QUORUM,)
 _ALL = tuple(Question)
 
 VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
-    VerdictReason.OK: ReasonRow(_ALL, "No problem was found.", "None.", yes=_ALL),
+    VerdictReason.OK: ReasonRow(_ALL, "No problem was found.", NO_REMEDY.advice, yes=_ALL),
     VerdictReason.NOT_A_VOTER: ReasonRow(
         _QUORUM,
         "The agent is a client, and no quorum depends on it. The verdict says nothing about the client's allocations.",

@@ -76,7 +76,7 @@ def _remedy_lines(reports: Sequence[Report]) -> list[str]:
     names_by_remedy: dict[str, list[str]] = {}
     for report in reports:
         if not report.verdict.ok:
-            names_by_remedy.setdefault(report.verdict.remedy, []).append(report.name)
+            names_by_remedy.setdefault(str(report.verdict.remedy), []).append(report.name)
     if len(reports) == 1:
         return [f"  Remedy: {remedy}" for remedy in names_by_remedy]
     return [f"  Remedy for {format_list(names)}: {remedy}" for remedy, names in names_by_remedy.items()]

@@ -7,7 +7,10 @@ from dataclasses import dataclass
 
 from nomad_exporter.base import durations
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, VERDICT_REASONS, Question, VerdictReason
+
+_GENERAL_REMEDIES = {reason: Remedy(row.remedy) for reason, row in VERDICT_REASONS.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,8 +20,8 @@ class Verdict:
     question: Question
     reason: VerdictReason
     message: str
-    own_remedy: str = ""
-    """A remedy for this situation; empty if the general remedy of the reason applies."""
+    own_remedy: Remedy | None = None
+    """A remedy for this situation; None if the general remedy of the reason applies."""
     not_checked: tuple[VerdictReason, ...] = ()
     """The problems that the exporter could not look for, so the agent may have them."""
 
@@ -33,9 +36,9 @@ class Verdict:
         return self.ok and self.reason in NOT_POLLED_REASONS
 
     @property
-    def remedy(self) -> str:
+    def remedy(self) -> Remedy:
         """What to do about the reason."""
-        return self.own_remedy or VERDICT_REASONS[self.reason].remedy
+        return self.own_remedy or _GENERAL_REMEDIES[self.reason]
 
     def is_proven(self, failures: Collection[Failure]) -> bool:
         """Return whether the verdict can be blamed on the agent, given the failed polls that it rests on.

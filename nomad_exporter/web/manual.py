@@ -15,13 +15,13 @@ from importlib.resources import files
 from typing import Any
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.nomad.failures import FAILURE_REASONS, Remedy
+from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureRow
 from nomad_exporter.server.http import HTTPError, Request, Response, text
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import accepts_html, render_html
 
-SECTIONS: Mapping[str, Mapping[Any, ReasonRow | Remedy]] = {
+SECTIONS: Mapping[str, Mapping[Any, ReasonRow | FailureRow]] = {
     "Reasons of verdicts": VERDICT_REASONS,
     "Reasons of failed polls": FAILURE_REASONS,
 }

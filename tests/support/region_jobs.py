@@ -14,6 +14,7 @@ from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group, 
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, recorded, store_of
@@ -74,7 +75,7 @@ def read(
 
 
 def gap(reason: GapReason, region: RegionKey = REGION) -> RegionJobs:
-    return RegionJobs(region, JobsGap(reason, "the cause", "The remedy."))
+    return RegionJobs(region, JobsGap(reason, "the cause", Remedy("The remedy.")))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -25,6 +25,7 @@ from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.server.http import JSON, Response
 from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.text_output import format_lines
@@ -160,15 +161,17 @@ def check_lines() -> Iterator[str]:
     """Yield the lines of ``check`` about one agent or cluster and about two, with placeholders in capitals."""
     for question, result in _results():
         for found in result.reports:
-            verdict = replace(found.verdict, message="MESSAGE", own_remedy="REMEDY")
+            verdict = replace(found.verdict, message="MESSAGE", own_remedy=Remedy("REMEDY"))
             report = found._replace(name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
             for state, number in product(STATES[verdict.ok], (1, 2)):
                 lines = format_lines(question, [report._replace(state=state)] * number)
                 lines = lines.replace(f": {verdict.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()
     for jobs_report in _job_reports():
-        answer = replace(jobs_report.answer, name="NAME", message="MESSAGE", remedy="REMEDY")
-        failing = [replace(entry, name="NAME", message="DETAIL", remedy="REMEDY") for entry in jobs_report.failing]
+        answer = replace(jobs_report.answer, name="NAME", message="MESSAGE", remedy=Remedy("REMEDY"))
+        failing = [
+            replace(entry, name="NAME", message="DETAIL", remedy=Remedy("REMEDY")) for entry in jobs_report.failing
+        ]
         lines = format_jobs_lines(replace(jobs_report, answer=answer, failing=failing))
         lines = re.sub(r"jobs: \w+: ", "jobs: REASON: ", lines).replace("DETAIL", "MESSAGE")
         yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

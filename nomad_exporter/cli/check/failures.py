@@ -12,10 +12,11 @@ from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
 from nomad_exporter.cli.check.polls import NOT_POLLED, is_cut_short
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
-NO_TIME_REMEDY = "Raise --timeout, or check fewer agents at a time, so that every poll has enough time."
+NO_TIME_REMEDY = Remedy("Raise --timeout, or check fewer agents at a time, so that every poll has enough time.")
 
 OUT_OF_TIME = Verdict(Question.QUORUM, VerdictReason.UNKNOWN, "The check had too little time to poll every server.")
 
@@ -103,7 +104,7 @@ def with_remedy_for_failures(verdict: Verdict, failures: Sequence[Failure]) -> V
         return verdict
     if any(map(is_lack_of_time, failures)):
         return replace(verdict, own_remedy=NO_TIME_REMEDY)
-    return replace(verdict, own_remedy=failure_remedy(failures[0]))
+    return replace(verdict, own_remedy=Remedy(failure_remedy(failures[0])))
 
 
 def is_lack_of_time(failure: Failure) -> bool:

@@ -12,6 +12,7 @@ from nomad_exporter.nodes.judge.conditions import GONE, NodeCondition
 from nomad_exporter.nodes.judge.texts import describe_driver, describe_node, node_command
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 
@@ -51,7 +52,7 @@ def explain_unpolled(question: Question, regions: Iterable[ListedRegion], name: 
         for judged in region.nodes.with_condition(*GONE):
             if judged.node.name == name:
                 message = f"{describe_node(judged)} The client was not polled."
-                remedy = f"{_START_THE_CLIENT} First look: {node_command('status', judged.node, region.nomad_region)}"
+                remedy = Remedy(_START_THE_CLIENT, node_command("status", judged.node, region.nomad_region))
                 return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
     return None
 

@@ -22,6 +22,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import Report, build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict
@@ -143,7 +144,7 @@ class Search:
             return replace(gap, question=self._question)
         known_names = dict.fromkeys(agent.name for agent in self.agents)
         message = f"No agent is called {name} (known: {list_known(known_names)})."
-        remedy = "Check --agent, or wait for the agent to join."
+        remedy = Remedy("Check --agent, or wait for the agent to join.")
         return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
     def notes_about_nodes(self) -> list[str]:

@@ -10,6 +10,7 @@ from nomad_exporter.jobs.read.model import Obstacle
 from nomad_exporter.jobs.read.source import OBSTACLES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.verdict import describe_failure
 
 
@@ -31,7 +32,7 @@ class JobsGap:
     reason: GapReason
     cause: str
     """A fragment, such as ``no valid token has the capability list-jobs``."""
-    remedy: str
+    remedy: Remedy
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,17 +45,17 @@ class RegionJobs:
     """The seconds since the newest successful read, or None if there was none."""
 
 
-SWITCHED_OFF = JobsGap(GapReason.NOT_MONITORED, "they are switched off", "To monitor jobs, set --poll.jobs.")
+SWITCHED_OFF = JobsGap(GapReason.NOT_MONITORED, "they are switched off", Remedy("To monitor jobs, set --poll.jobs."))
 
 NOT_SWITCHED_ON = JobsGap(
     GapReason.NOT_MONITORED,
     "they are read by default only if servers and clients are discovered",
-    "To monitor jobs, set --poll.jobs; see docs/jobs.md.",
+    Remedy("To monitor jobs, set --poll.jobs; see docs/jobs.md."),
 )
 
-_FIRST_READ = JobsGap(GapReason.UNREAD, "the first read has not ended", "Wait a few seconds.")
+_FIRST_READ = JobsGap(GapReason.UNREAD, "the first read has not ended", Remedy("Wait a few seconds."))
 
-_NO_SERVER_REMEDY = (
+_NO_SERVER_REMEDY = Remedy(
     "Check that the exporter monitors a server of the region, that its polls succeed, and that the servers have a "
     "leader (nomad server members)."
 )
@@ -63,14 +64,14 @@ _NO_SERVER_REMEDY = (
 def obstacle_gap(obstacle: Obstacle) -> JobsGap:
     """Return the gap of a region in which an obstacle keeps the exporter from reading jobs."""
     failure = OBSTACLES[obstacle]
-    return JobsGap(GapReason.NOT_MONITORED, failure.detail, failure.remedy)
+    return JobsGap(GapReason.NOT_MONITORED, failure.detail, Remedy(failure.remedy))
 
 
 def failure_gap(failure: Failure, reason: GapReason = GapReason.UNREAD) -> JobsGap:
     """Return the gap of a region whose jobs could not be read."""
     if failure in OBSTACLES.values():
-        return JobsGap(GapReason.NOT_MONITORED, failure.detail, failure.remedy)
-    return JobsGap(reason, f"the read has failed ({describe_failure(failure)})", failure_remedy(failure))
+        return JobsGap(GapReason.NOT_MONITORED, failure.detail, Remedy(failure.remedy))
+    return JobsGap(reason, f"the read has failed ({describe_failure(failure)})", Remedy(failure_remedy(failure)))
 
 
 def waiting_gap(reason: GapReason, *, can_ask_server: bool) -> JobsGap:
@@ -79,4 +80,4 @@ def waiting_gap(reason: GapReason, *, can_ask_server: bool) -> JobsGap:
         return JobsGap(reason, "no monitored server responds and reaches a leader", _NO_SERVER_REMEDY)
     if reason is GapReason.UNREAD:
         return _FIRST_READ
-    return JobsGap(reason, "the next read has not ended", "Wait for the next read (--poll.jobs-interval).")
+    return JobsGap(reason, "the next read has not ended", Remedy("Wait for the next read (--poll.jobs-interval)."))

@@ -69,7 +69,7 @@ class StateRow:
     """The conditions that a job in this state can have."""
     meaning: str
     advice: str = ""
-    """The beginning of the remedy, as ``JobRemedy.advice`` describes it. Empty if there is nothing to do."""
+    """The advice of the remedy, as ``JobRemedy.advice`` describes it. Empty if there is nothing to do."""
 
 
 _OK = (Condition.OK,)
@@ -92,7 +92,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.AWAITING_PROMOTION: StateRow(
         _OK,
         "The job runs, and its healthy canaries wait for promotion.",
-        "Check the canaries, and then promote them:",
+        "Check the canaries, and then promote them.",
     ),
     JobState.DEPLOYMENT_PAUSED: StateRow(
         _OK,
@@ -187,7 +187,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     JobState.OVERDUE: StateRow(
         _FAULTY,
         "A periodic job was not launched within two minutes of its due time.",
-        "Check that the region has a leader, and read the leader's log. To launch a run now:",
+        "Check that the region has a leader, and read the leader's log. If the run cannot wait, launch it now.",
     ),
     JobState.RUN_HANGS: StateRow(
         _FAULTY,

@@ -12,6 +12,7 @@ from nomad_exporter.jobs.judge.remedy import JobRemedy
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_causes
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs
+from nomad_exporter.reports.remedy import Remedy
 
 IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DISABLED})
 """The states of a job that does not run because somebody has decided so."""
@@ -46,14 +47,11 @@ class JobVerdict:
         """The finding and the cause, as a fragment: ``0 of 2 running; Nomad has given up``."""
         return join_causes(self.finding, self.cause)
 
-    @property
-    def remedy(self) -> str:
-        """What to do, in sentences, with a command that is ready to paste. Empty if there is nothing to do."""
-        return self.remedy_in(region="")
-
-    def remedy_in(self, region: str) -> str:
-        """Return the ``remedy`` with commands that name the job's region, unless ``region`` is empty."""
-        return self.next_step.text(region) if self.next_step else ""
+    def remedy_in(self, region: str) -> Remedy | None:
+        """Return what to do about the job in this ``region``, or None if there is nothing to do."""
+        if self.next_step is None:
+            return None
+        return self.next_step.in_region(region)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -26,11 +26,12 @@ from nomad_exporter.jobs.report.messages import (
 )
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
 from nomad_exporter.jobs.report.survey import Survey, survey_jobs
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import SEVERITY, CheckState
 
-_NARROW_REMEDY = "To ask only about the monitored jobs, select their cluster or region."
-_NOT_FOUND_REMEDY = (
+_NARROW_ADVICE = "To ask only about the monitored jobs, select their cluster or region."
+_NOT_FOUND_ADVICE = (
     "Check the spelling, and whether the job was purged (nomad job status -namespace '*'). Nomad hides the namespaces "
     "in which the token lacks the capability list-jobs."
 )
@@ -68,12 +69,7 @@ def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsR
     if ambiguity:
         return JobsReport(answer=ambiguity, survey=survey, age=age)
     listed = named or _without_explained(survey)
-    # Without -region, a command is about the region of the agent that the user's CLI talks to.
-    with_region_option = bool(selection.region) or len({region.region.name for region in regions}) > 1
-    jobs = _worst_first(
-        job_entry(placed, with_region=survey.has_several_regions, with_region_option=with_region_option)
-        for placed in listed
-    )
+    jobs = _worst_first(job_entry(placed, with_region=survey.has_several_regions) for placed in listed)
     # A gap comes before the unread jobs, because it may be their cause.
     failing = _worst_first(entry for entry in (*_gap_entries(survey), *jobs) if not entry.ok)
     if not failing and not survey.total and (selection.job or selection.namespace):
@@ -123,7 +119,7 @@ def _gap_entries(survey: Survey) -> Iterator[Entry]:
     for region, gap in survey.gaps:
         entry = gap_entry(region, gap)
         if gap.reason is GapReason.NOT_MONITORED and survey.read:
-            entry = replace(entry, remedy=f"{entry.remedy} {_NARROW_REMEDY}")
+            entry = replace(entry, remedy=Remedy(f"{gap.remedy.advice} {_NARROW_ADVICE}"))
         yield entry
 
 
@@ -136,19 +132,19 @@ def _find_ambiguity(named: Sequence[PlacedJob], selection: JobSelection) -> Entr
     for kind, names in places.items():
         if len(names) > 1:
             message = f"Several {kind}s have a job {selection.job}: {list_known(names)}."
-            remedy = f"Select one {kind}, with &{kind}=NAME or --{kind} NAME."
-            return _no_answer(selection, SelectionReason.AMBIGUOUS_JOB, message, remedy)
+            advice = f"Select one {kind}, with &{kind}=NAME or --{kind} NAME."
+            return _no_answer(selection, SelectionReason.AMBIGUOUS_JOB, message, advice)
     return None
 
 
 def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> Entry:
     if not regions:
-        remedy = "Configure an agent or a seed."
-        return _no_answer(selection, GapReason.NOT_MONITORED, "No cluster is known.", remedy)
+        advice = "Configure an agent or a seed."
+        return _no_answer(selection, GapReason.NOT_MONITORED, "No cluster is known.", advice)
     known = sorted({region.region.name for region in regions})
     message = f"No region is called {selection.region} (known: {list_known(known)})."
-    remedy = "Check the spelling, or add an agent or a seed of that region to --config.file."
-    return _no_answer(selection, SelectionReason.UNKNOWN_REGION, message, remedy)
+    advice = "Check the spelling, or add an agent or a seed of that region to --config.file."
+    return _no_answer(selection, SelectionReason.UNKNOWN_REGION, message, advice)
 
 
 def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSelection) -> Entry:
@@ -157,10 +153,10 @@ def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSele
         place = f"namespace {selection.namespace} of {place}"
     if not selection.job:
         message = f"No job is seen in {place}. {describe_namespaces(survey)}"
-        return _no_answer(selection, SelectionReason.UNKNOWN_NAMESPACE, message, _NOT_FOUND_REMEDY)
+        return _no_answer(selection, SelectionReason.UNKNOWN_NAMESPACE, message, _NOT_FOUND_ADVICE)
     message = f"No job has the ID {selection.job} in {place}. {describe_namespaces(survey)}"
-    remedy = _suggest_job(regions, selection.job) or _NOT_FOUND_REMEDY
-    return _no_answer(selection, SelectionReason.UNKNOWN_JOB, message, remedy)
+    advice = _suggest_job(regions, selection.job) or _NOT_FOUND_ADVICE
+    return _no_answer(selection, SelectionReason.UNKNOWN_JOB, message, advice)
 
 
 def _suggest_job(regions: Sequence[RegionJobs], job_id: str) -> str:
@@ -173,5 +169,5 @@ def _suggest_job(regions: Sequence[RegionJobs], job_id: str) -> str:
     return f"If you mean {key}, select the job {key.id} and the namespace {key.namespace}."
 
 
-def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, remedy: str) -> Entry:
-    return Entry(name=str(selection), state=CheckState.UNKNOWN, reason=reason, message=message, remedy=remedy)
+def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, advice: str) -> Entry:
+    return Entry(name=str(selection), state=CheckState.UNKNOWN, reason=reason, message=message, remedy=Remedy(advice))

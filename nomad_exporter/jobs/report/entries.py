@@ -14,15 +14,14 @@ from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JudgedJob
 from nomad_exporter.jobs.read.model import Deployment, Group, JobKind
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
+from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.report import CheckState
 
 MAX_ENTRIES = 20
 """The maximum length of each list in a report."""
 
-NO_REMEDY = VERDICT_REASONS[VerdictReason.OK].remedy
-
-_IDLE_REMEDY = (
+_IDLE_REMEDY = Remedy(
     "If that is intended, do not ask about the job by name: it does not fail a question about all jobs or about its "
     "namespace. Otherwise, submit the job again as it should run."
 )
@@ -56,7 +55,7 @@ class Entry:
     state: CheckState
     reason: Reason
     message: str
-    remedy: str = NO_REMEDY
+    remedy: Remedy = NO_REMEDY
     labels: Mapping[str, str] = field(default_factory=dict)
     """The JSON keys that say what the entry is about."""
     details: Mapping[str, Any] = field(default_factory=dict)
@@ -103,15 +102,15 @@ def gap_entry(region: RegionKey, gap: JobsGap) -> Entry:
     )
 
 
-def job_entry(placed: PlacedJob, *, with_region: bool, with_region_option: bool) -> Entry:
+def job_entry(placed: PlacedJob, *, with_region: bool) -> Entry:
     """Return the entry about one job. A job that was stopped, scaled to 0 or disabled is a no.
 
-    ``with_region`` adds the region to the job's name, and ``with_region_option`` adds it to the remedy's commands.
+    ``with_region`` adds the region to the job's name.
     """
     verdict = placed.judged.verdict
     state = _check_state(placed.judged)
     reason: Reason = verdict.state
-    remedy = verdict.remedy_in(placed.region.name if with_region_option else "") or NO_REMEDY
+    remedy = verdict.remedy_in(placed.region.name) or NO_REMEDY
     if state is CheckState.OK:
         reason = VerdictReason.OK
     elif verdict.state in IDLE_STATES:

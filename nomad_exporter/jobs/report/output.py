@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from nomad_exporter.base.text import MAX_KNOWN, format_list
-from nomad_exporter.jobs.judge.remedy import without_first_look
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.entries import MAX_ENTRIES, Entry, deployment_details, job_labels
@@ -35,7 +34,7 @@ def _entry_to_dict(entry: Entry) -> Mapping[str, Any]:
         **entry.labels,
         "reason": entry.reason,
         "message": entry.message,
-        "remedy": entry.remedy,
+        "remedy": str(entry.remedy),
         "details": entry.details,
     }
 
@@ -90,7 +89,7 @@ def _remedy_lines(report: JobsReport) -> list[str]:
         return [f"  Remedy: {report.answer.remedy}"]
     entries_by_advice: dict[str, list[Entry]] = defaultdict(list)
     for entry in report.failing:
-        entries_by_advice[without_first_look(entry.remedy)].append(entry)
+        entries_by_advice[entry.remedy.advice].append(entry)
     # Jobs with the same advice share a line, whose command is about the first of them.
     return [
         f"  Remedy for {format_list([entry.name for entry in entries])}: {entries[0].remedy}"

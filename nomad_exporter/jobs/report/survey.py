@@ -14,6 +14,7 @@ from nomad_exporter.jobs.report.entries import MAX_ENTRIES
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, seen_namespaces, tally_selected
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason, failure_remedy
+from nomad_exporter.reports.remedy import Remedy
 
 
 class Aspect(StrEnum):
@@ -34,7 +35,7 @@ _KINDS: Mapping[Aspect, frozenset[JobKind]] = {
 _NAMELESS_REGION = JobsGap(
     GapReason.UNREAD,
     "the name of the region is not known, so it may not be the selected region",
-    "Give the token the policy agent:read, or set the key region of the agents in --config.file.",
+    Remedy("Give the token the policy agent:read, or set the key region of the agents in --config.file."),
 )
 
 
@@ -112,7 +113,7 @@ def _find_partial_gap(known: JudgedJobs, tally: Tally, selection: JobSelection) 
     is_named_job_found = bool(selection.job) and any(tally.counts.values())
     omitted = sum(jobs.omitted.values())
     if omitted and not is_named_job_found:
-        remedy = FAILURE_REASONS[FailureReason.DECODE].remedy
+        remedy = Remedy(FAILURE_REASONS[FailureReason.DECODE].remedy)
         return JobsGap(GapReason.UNREAD, f"{omitted} in Nomad's list cannot be decoded", remedy)
     failure = jobs.failure
     if failure is None:
@@ -120,5 +121,5 @@ def _find_partial_gap(known: JudgedJobs, tally: Tally, selection: JobSelection) 
     # Whoever has configured a jobs token relies on a no for a failed deployment, so a token that fails is no yes.
     has_lost_details = failure.is_own and any(_lacks(tally, aspect) for aspect in Aspect)
     if has_lost_details or tally.counts[Condition.UNKNOWN]:
-        return JobsGap(GapReason.UNREAD, str(failure), failure_remedy(failure))
+        return JobsGap(GapReason.UNREAD, str(failure), Remedy(failure_remedy(failure)))
     return None

@@ -12,6 +12,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.live import find_missing_polls
 from nomad_exporter.verdicts.quorum.client import KnownServers, client_verdict
 from nomad_exporter.verdicts.quorum.group import find_raft_groups
@@ -23,14 +24,14 @@ from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
-CORRECT_ROLE = (
+CORRECT_ROLE = Remedy(
     "If the agent is a server, correct its role or server_name in --config.file. Otherwise check the agent: a client "
     "must not report Raft stats."
 )
 """The remedy if an agent is configured as a client and reports that it is a server."""
 
 
-CORRECT_ADDRESS = (
+CORRECT_ADDRESS = Remedy(
     "If the server was just replaced, ask again in a minute. Otherwise compare the agent's name and address in the "
     "configuration with nomad server members, and correct them."
 )

@@ -15,7 +15,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.agent import name_in_region
 from nomad_exporter.nomad.models import Member, Role, ServerKey, member_keys, server_key
 from nomad_exporter.nomad.sources import MEMBERS
-from nomad_exporter.reports.remedy import nomad_command
+from nomad_exporter.reports.remedy import Remedy, nomad_command
 from nomad_exporter.verdicts.quorum.server import quorum_verdict
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.server_health import is_unresponsive
@@ -103,7 +103,7 @@ _NOT_A_VOTER = quorum_verdict(
 
 _ASK_ABOUT_THE_SERVER = (
     "Before you stop the server, ask an exporter or a check whose agent of this name is the server's HTTP API. To ask "
-    "about the client, give it another name. If the server is gone for good, remove it from gossip:"
+    "about the client, give it another name. If the server is gone for good, remove it from gossip."
 )
 
 _IDENTIFY_THE_VOTERS = (
@@ -119,7 +119,8 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
     if gossip_name is not None:
         message = f"Do not stop: a client answers under the name {name}, but a server has this name, too."
         command = nomad_command("server force-leave -prune", gossip_name, region="")  # Gossip spans all regions.
-        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, f"{_ASK_ABOUT_THE_SERVER} {command}")
+        remedy = Remedy(_ASK_ABOUT_THE_SERVER, command, is_action=True)
+        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, remedy)
     unnamed = _unnamed_voters_in_region(client, servers)
     if unnamed:
         message = (
@@ -127,7 +128,7 @@ def client_verdict(client: Snapshot, servers: KnownServers) -> Verdict:
             f"name, too ({format_list(unnamed)})."
         )
         list_peers = nomad_command("operator raft list-peers -stale", region=client.known_region)
-        remedy = _IDENTIFY_THE_VOTERS.format(list_peers=list_peers)
+        remedy = Remedy(_IDENTIFY_THE_VOTERS.format(list_peers=list_peers))
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, remedy)
     if servers.has_no_names:
         message = f"Do not stop: a client answers under the name {name}, but the names of the servers are not known."

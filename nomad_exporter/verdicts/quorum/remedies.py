@@ -1,34 +1,34 @@
 """The remedies of quorum verdicts that fit the situation better than the general remedy of the reason.
 
-A function returns an empty text if the general remedy in ``VERDICT_REASONS`` applies.
+A function returns None if the general remedy in ``VERDICT_REASONS`` applies.
 """
 
 from __future__ import annotations
 
 from nomad_exporter.nomad.models import RaftServer
-from nomad_exporter.reports.remedy import nomad_command
+from nomad_exporter.reports.remedy import Remedy, nomad_command
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.evidence import NO_RESPONSE_YET, Loss
 from nomad_exporter.verdicts.quorum.messages import format_names
 from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.reasons import LAST_RESORT
 
-LIST_EVERY_SERVER = (
+LIST_EVERY_SERVER = Remedy(
     "List every server in --config.file, or set --nomad.discover. Until then, check that every server responds (nomad "
     "server members) before you stop this one."
 )
 """The remedy if the exporter monitors only one server of a cluster."""
 
 
-REPAIR_EACH_SERVER = (
+REPAIR_EACH_SERVER = Remedy(
     "Stop no server that works. Check the disk (df -h) and the log of each server. Repair those that store or apply "
     "nothing, one after the other."
 )
 """The remedy if every server responds, and too few acknowledge entries."""
 
 
-def evidence_remedy(state: QuorumState) -> str:
-    """Return a specific remedy for a verdict that lacks evidence, or an empty text."""
+def evidence_remedy(state: QuorumState) -> Remedy | None:
+    """Return a specific remedy for a verdict that lacks evidence, or None."""
     all_evidence = state.evidence.values()
     monitored_voters = [evidence for evidence in all_evidence if EvidenceSource.DIRECT in evidence]
     has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
@@ -37,19 +37,19 @@ def evidence_remedy(state: QuorumState) -> str:
     return silent_voters_remedy(state)
 
 
-def silent_voters_remedy(state: QuorumState) -> str:
-    """Return the remedy for discovered voters that have never answered, or an empty text if there are none."""
+def silent_voters_remedy(state: QuorumState) -> Remedy | None:
+    """Return the remedy for discovered voters that have never answered, or None if there are none."""
     silent = [voter for voter, doubt in state.unknown.items() if doubt == NO_RESPONSE_YET]
     if not silent:
-        return ""
-    return (
+        return None
+    return Remedy(
         f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad), because "
         "gossip needs up to a minute to notice a failure. If Nomad runs there, list the address of its HTTP API under "
         "agents in --config.file."
     )
 
 
-def lost_quorum_remedy(state: QuorumState) -> str:
+def lost_quorum_remedy(state: QuorumState) -> Remedy:
     """Return the remedy for a lost quorum. It names only the lost voters, because the others just lack a leader."""
     sentences = ["Stop no server that works."]
     absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
@@ -64,29 +64,34 @@ def lost_quorum_remedy(state: QuorumState) -> str:
     others = [voter for voter in state.evidence if voter not in state.lost]
     if others:
         sentences.append(f"Do not restart {format_names(state, others)}.")
-    return " ".join([*sentences, LAST_RESORT])
+    return Remedy(" ".join([*sentences, LAST_RESORT]))
 
 
-def shortage_remedy(state: QuorumState) -> str:
-    """Return a specific remedy for too few healthy voters, or an empty text if it is not known what they lack."""
+def shortage_remedy(state: QuorumState) -> Remedy | None:
+    """Return a specific remedy for too few healthy voters, or None if it is not known what they lack."""
     forgotten = _lost_voters(state, Loss.FORGOTTEN)
     if forgotten:
         commands = "; ".join(_remove_peer_command(voter, state.region) for voter in forgotten)
-        return (
+        advice = (
             f"Do not stop the server. Gossip does not know {format_names(state, forgotten)} any more. Bring back what "
-            f"can return, and remove from Raft only a server that is gone for good: {commands}"
+            "can return. Only if a server is gone for good, remove it from Raft."
         )
+        return Remedy(advice, commands, is_action=True)
     stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
     if stuck:
         names = format_names(state, stuck)
-        return f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
+        return Remedy(
+            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
+        )
     if state.count.healthy == state.count.total:
-        return "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
+        return Remedy(
+            "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
+        )
     unresponsive = _lost_voters(state, Loss.UNRESPONSIVE)
     if unresponsive:
         names = format_names(state, unresponsive)
-        return f"Do not stop any server that responds. Bring back {names} first, or add new servers."
-    return ""
+        return Remedy(f"Do not stop any server that responds. Bring back {names} first, or add new servers.")
+    return None
 
 
 def _lost_voters(state: QuorumState, *losses: Loss) -> list[RaftServer]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.quorum.count import is_safe
 from nomad_exporter.verdicts.quorum.messages import describe_stall, describe_voters, format_names
 from nomad_exporter.verdicts.quorum.remedies import (
@@ -26,7 +27,7 @@ quorum_verdict = partial(Verdict, Question.QUORUM)
 _MAY_BE_STALLED = quorum_verdict(
     VerdictReason.INSUFFICIENT_EVIDENCE,
     "Do not stop: the leader has an entry that too few voters have acknowledged so far.",
-    "Ask again in a few seconds. If the reason persists, check the disk (df -h) and the log of each server.",
+    Remedy("Ask again in a few seconds. If the reason persists, check the disk (df -h) and the log of each server."),
 )
 
 
@@ -128,7 +129,7 @@ def _find_leader_problem(state: QuorumState) -> Verdict | None:
     if state.hanging_leader:
         leader = state.names[state.hanging_leader]
         message = f"The leader {leader} responds but applies nothing, so the cluster takes no writes."
-        remedy = f"Restart {leader}, and no other server, so that the other voters can elect a new leader."
+        remedy = Remedy(f"Restart {leader}, and no other server, so that the other voters can elect a new leader.")
         return quorum_verdict(VerdictReason.NO_LEADER, message, remedy)
     if not state.leader:
         message = describe_voters(state, "no healthy leader is known")
@@ -166,4 +167,4 @@ def _find_outdated_evidence(server: View, state: QuorumState) -> Verdict | None:
         "Do not stop: this server has only just stopped counting as healthy, perhaps because another one has failed "
         f"(not confirmed since then: {format_names(state, outdated_voters)})."
     )
-    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, "Ask again in a few seconds.")
+    return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, message, Remedy("Ask again in a few seconds."))

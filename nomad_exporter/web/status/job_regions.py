@@ -112,7 +112,9 @@ def region_row(entry: RegionJobs) -> RegionRow:
     full_name = "/".join(entry.region)
     known = entry.known
     if isinstance(known, JobsGap):
-        return RegionRow(name=name, full_name=full_name, gap=known.reason, summary=known.cause, remedy=known.remedy)
+        return RegionRow(
+            name=name, full_name=full_name, gap=known.reason, summary=known.cause, remedy=str(known.remedy)
+        )
     notes = (*_failure_notes(known.jobs), *_unread_notes(known), *_capability_notes(known.jobs))
     return RegionRow(name=name, full_name=full_name, summary=_summary(known), notes=notes)
 

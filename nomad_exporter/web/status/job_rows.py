@@ -66,7 +66,7 @@ def job_row(judged: JudgedJob, region: str, region_option: str, now: Instant) ->
         condition=judged.verdict.condition,
         is_critical=judged.is_critical,
         message=_message(judged, now),
-        remedy=judged.verdict.remedy_in(region_option),
+        remedy=str(judged.verdict.remedy_in(region_option) or ""),
     )
 
 

@@ -125,7 +125,7 @@ def cluster_row(
     verdict = cluster_verdict(cluster)
     advice = None
     if status and not verdict.ok:
-        advice = Explanation(verdict.reason, verdict.message, verdict.remedy)
+        advice = Explanation(verdict.reason, verdict.message, str(verdict.remedy))
     return ClusterRow(
         name=name,
         full_name=cluster.full_name,
@@ -199,7 +199,7 @@ def find_problems(evaluation: Evaluation) -> tuple[Explanation, ...]:
             # The reason of the failure is more specific than "poll_error", and has the same remedy.
             first_failure = next(iter(failures))
             reason = str(first_failure.reason)
-        problems.setdefault(reason, Explanation(reason, verdict.message, verdict.remedy))
+        problems.setdefault(reason, Explanation(reason, verdict.message, str(verdict.remedy)))
     is_unresponsive = VerdictReason.UNRESPONSIVE in problems
     for failure, sources in failures.items():
         if is_unresponsive and poll_reason(failure) is VerdictReason.UNRESPONSIVE:

@@ -18,6 +18,7 @@ from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.web.status.node_regions import RUNNING
@@ -137,6 +138,6 @@ def _with_advice(evaluation: Evaluation, silence: Silence | None) -> Evaluation:
     for question, verdict in evaluation.verdicts.items():
         if verdict.reason is VerdictReason.UNRESPONSIVE:
             verdicts[question] = replace(
-                verdict, message=f"{verdict.message} {advice.finding}", own_remedy=advice.remedy
+                verdict, message=f"{verdict.message} {advice.finding}", own_remedy=Remedy(advice.remedy)
             )
     return evaluation._replace(verdicts=verdicts)

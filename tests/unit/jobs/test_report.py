@@ -16,6 +16,7 @@ from nomad_exporter.jobs.report.output import format_jobs_lines, jobs_to_dict
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.reports.remedy import Remedy
 from tests.support.job_reports import PAYMENTS, deployed, periodic, region_of, service
 from tests.support.sentences import GIVEN_UP, JOBS_OK
 from tests.support.work import work
@@ -37,7 +38,7 @@ def outcome(*regions: RegionJobs, **selected: str) -> str:
 
 
 def without_jobs(name: str, reason: GapReason = GapReason.UNREAD) -> RegionJobs:
-    return RegionJobs(RegionKey(*name.split("/")), JobsGap(reason, "of a cause", "Remove the cause."))
+    return RegionJobs(RegionKey(*name.split("/")), JobsGap(reason, "of a cause", Remedy("Remove the cause.")))
 
 
 def test_yes_names_its_regions_and_namespaces() -> None:
@@ -139,7 +140,7 @@ def test_cluster_that_is_not_monitored_is_named_with_the_way_around_it() -> None
 
     assert "The jobs of lab/global are not monitored: they are switched off." in answer.message
     assert "Also without an answer: test/global (unread)." in answer.message
-    assert answer.remedy.endswith("select their cluster or region.")
+    assert str(answer.remedy).endswith("select their cluster or region.")
 
 
 def test_nothing_is_counted_without_a_read() -> None:
@@ -168,7 +169,7 @@ def test_failure_explains_the_unread_jobs() -> None:
     result = report([region_of(WEB, UNREAD, failure=TIMED_OUT)])
 
     assert f"1 of 2 {JOBS_OK} default/global. Not read: 1." in result.answer.message
-    assert [entry.remedy for entry in result.failing] == ["Raise the timeout."]
+    assert [str(entry.remedy) for entry in result.failing] == ["Raise the timeout."]
 
 
 def test_failure_that_took_nothing_from_the_selected_jobs_is_no_gap() -> None:
@@ -178,7 +179,7 @@ def test_failure_that_took_nothing_from_the_selected_jobs_is_no_gap() -> None:
 def test_rejected_jobs_token_prevents_a_yes() -> None:
     answer = report([region_of(service("web", has_details=False), failure=REJECTED)]).answer
 
-    assert (answer.reason, answer.remedy) == ("unread", "Replace the jobs token.")
+    assert (answer.reason, str(answer.remedy)) == ("unread", "Replace the jobs token.")
 
 
 def test_job_that_cannot_be_decoded_may_be_any_job_that_is_not_found() -> None:
@@ -237,7 +238,7 @@ def test_unknown_name_lists_the_namespaces(selected: dict[str, str], reason: str
 
     assert (answer.state.name, answer.reason) == ("UNKNOWN", reason)
     assert answer.message.endswith("Namespaces seen: default, shop.")
-    assert hint in answer.remedy
+    assert hint in answer.remedy.advice
 
 
 def test_job_in_several_namespaces_needs_its_namespace() -> None:

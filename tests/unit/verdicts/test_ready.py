@@ -111,7 +111,7 @@ def test_one_failed_health_poll_makes_agent_not_ready(
     cause = failure.detail if reason is VerdictReason.UNRESPONSIVE else f"{failure.reason}: {failure.detail}"
     assert verdict.message == f"Poll of /v1/agent/health failed ({cause})."
     is_poll_error = reason is VerdictReason.POLL_ERROR
-    assert verdict.remedy == (FAILURE_REASONS[failure.reason] if is_poll_error else VERDICT_REASONS[reason]).remedy
+    assert str(verdict.remedy) == (FAILURE_REASONS[failure.reason] if is_poll_error else VERDICT_REASONS[reason]).remedy
 
 
 @pytest.mark.parametrize(("later", "reason"), [(44.0, VerdictReason.OK), (44.1, VerdictReason.EXPORTER_STALLED)])

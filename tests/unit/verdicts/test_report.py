@@ -10,6 +10,7 @@ import pytest
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.details import source_ages, verdict_details
 from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
@@ -76,7 +77,7 @@ def test_report_names_the_poll_failure_behind_the_verdict(snapshot: Snapshot, qu
 
 
 def test_own_remedy_is_in_the_object_and_in_the_summary() -> None:
-    exact = failing("s1")._replace(verdict=replace(failing("s1").verdict, own_remedy="Renew it."))
+    exact = failing("s1")._replace(verdict=replace(failing("s1").verdict, own_remedy=Remedy("Renew it.")))
 
     assert to_dict(exact)["remedy"] == summarize(Question.READY, 1, 0, [exact])["remedy"] == "Renew it."
 

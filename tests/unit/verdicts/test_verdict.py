@@ -9,6 +9,7 @@ import pytest
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, describe_failure, humanize, in_brackets
 
@@ -21,8 +22,8 @@ def test_reason_decides_whether_verdict_is_ok(question: Question, reason: Verdic
 def test_own_remedy_replaces_the_remedy_of_the_reason() -> None:
     problem = Verdict(Question.READY, VerdictReason.POLL_ERROR, "")
 
-    assert problem.remedy == VERDICT_REASONS[VerdictReason.POLL_ERROR].remedy
-    assert replace(problem, own_remedy="Renew it.").remedy == "Renew it."
+    assert str(problem.remedy) == VERDICT_REASONS[VerdictReason.POLL_ERROR].remedy
+    assert replace(problem, own_remedy=Remedy("Renew it.")).remedy == Remedy("Renew it.")
 
 
 def test_live_without_evidence_is_assumed() -> None:

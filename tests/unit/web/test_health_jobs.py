@@ -25,7 +25,7 @@ def test_broken_job_is_503_with_its_facts_and_the_age() -> None:
     (failing,) = document.pop("failing")
 
     assert (response.status_code, response.media_type, response.headers) == (503, "application/json", {"Age": "2"})
-    assert failing["remedy"].endswith("nomad job status -namespace=shop payments")
+    assert failing["remedy"].endswith("nomad job status -region=global -namespace=shop payments")
     assert document == {
         "verdict": "jobs",
         "ok": False,

@@ -21,6 +21,7 @@ from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.nomad.sources.leader import LEADER
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.verdict import in_brackets
 
 SOURCES = (HEALTH, LEADER, SELF, MEMBERS)
@@ -29,14 +30,14 @@ SOURCES = (HEALTH, LEADER, SELF, MEMBERS)
 MAX_CLIENTS = 3
 """How many of the configured clients of a region are polled. Any client can forward the requests."""
 
-_NO_LEADER_REMEDY = (
-    "Without a leader, the state of the jobs may be out of date. First look: nomad-exporter check quorum."
-)
+_NO_LEADER_REMEDY = Remedy("Without a leader, the state of the jobs may be out of date.", "nomad-exporter check quorum")
 _SEVERAL_LEADERS = JobsGap(
     GapReason.UNREAD,
     "the agents name different leaders",
-    "During an election, ask again. If the agents belong to several Nomad clusters, set the key cluster of each agent "
-    "in --config.file.",
+    Remedy(
+        "During an election, ask again. If the agents belong to several Nomad clusters, set the key cluster of each "
+        "agent in --config.file."
+    ),
 )
 
 
@@ -136,7 +137,7 @@ def _explain_cut_off(agents: Sequence[Snapshot]) -> JobsGap:
         return JobsGap(GapReason.UNREAD, f"no leader is reached through {format_list(leaderless)}", _NO_LEADER_REMEDY)
     failures = {agent.agent.name: _failure_of(agent) for agent in agents}
     names = [f"{name}{in_brackets(failure)}" for name, failure in failures.items()]
-    remedy = failure_remedy(_failure_of(agents[0]))
+    remedy = Remedy(failure_remedy(_failure_of(agents[0])))
     if any(failure and is_lack_of_time(failure) for failure in failures.values()):
         remedy = NO_TIME_REMEDY
     return JobsGap(GapReason.UNREAD, f"no usable response from {format_list(names)}", remedy)

@@ -39,6 +39,7 @@ from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.verdicts.reasons import Question
 
 SEARCH_SHARE = 0.5
@@ -47,13 +48,17 @@ SEARCH_SHARE = 0.5
 JUDGING_SHARE = 0.05
 """The share of an attempt's time that is kept for judging the jobs, of which there can be thousands."""
 
-_OBSTACLE_REMEDIES: Mapping[Obstacle, str] = {
-    Obstacle.PERMISSION: "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs "
-    "and read-job; see docs/security.md. Only servers receive that token, so give the address of a server, or add "
-    "--nomad.discover.",
-    Obstacle.VERSION: "Upgrade the servers to Nomad 1.4 or later.",
+_OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
+    Obstacle.PERMISSION: Remedy(
+        "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; "
+        "see docs/security.md. Only servers receive that token, so give the address of a server, or add "
+        "--nomad.discover."
+    ),
+    Obstacle.VERSION: Remedy("Upgrade the servers to Nomad 1.4 or later."),
 }
 """The remedies for a check. Those of the exporter name settings that a check does not have."""
+
+_NOT_SELECTED = JobsGap(GapReason.UNREAD, "the region is not selected", NO_REMEDY)
 
 _log = logs.get_logger(__name__)
 
@@ -168,7 +173,7 @@ class JobsCheck:
     def _judge(self, access: Access, read: JobsRead | Failure | None, now: Instant) -> RegionJobs:
         """Return the verdicts about the jobs of a region, or why there are none."""
         if read is None:
-            return RegionJobs(access.region, access.gap or JobsGap(GapReason.UNREAD, "the region is not selected", ""))
+            return RegionJobs(access.region, access.gap or _NOT_SELECTED)
         if isinstance(read, Failure):
             return RegionJobs(access.region, failure_gap(read))
         agent = read.agent.agent

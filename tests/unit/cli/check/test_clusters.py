@@ -87,7 +87,7 @@ def test_fault_of_the_exporter_is_unknown_with_its_remedy() -> None:
 
     assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.UNKNOWN)
     assert report.verdict.message.endswith(f"Not reporting: s1, s2, s3 ({UNRESOLVED}).")
-    assert report.verdict.remedy == FAILURE_REASONS[FailureReason.DNS].remedy
+    assert str(report.verdict.remedy) == FAILURE_REASONS[FailureReason.DNS].remedy
 
 
 @pytest.mark.parametrize(

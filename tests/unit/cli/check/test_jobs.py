@@ -149,8 +149,8 @@ def test_token_without_list_jobs_gets_a_remedy_for_the_command(nomad: Nomad) -> 
     answer = nomad.ask(S1).answer
 
     assert (answer.state.name, answer.reason) == ("UNKNOWN", "not_monitored")
-    assert "--nomad.jobs-token-file" in answer.remedy
-    assert "give the address of a server, or add --nomad.discover" in answer.remedy
+    assert "--nomad.jobs-token-file" in answer.remedy.advice
+    assert "give the address of a server, or add --nomad.discover" in answer.remedy.advice
 
 
 @pytest.mark.parametrize("name", [S1, C1])
@@ -271,7 +271,7 @@ def test_lack_of_time_is_named_and_the_next_attempt_goes_on(nomad: Nomad) -> Non
 
     first = check.attempt(5.0).answer
 
-    assert (first.state.name, first.remedy.partition(",")[0]) == ("UNKNOWN", "Raise --timeout")
+    assert (first.state.name, first.remedy.advice.partition(",")[0]) == ("UNKNOWN", "Raise --timeout")
     assert check.attempt(5.0).answer.ok
 
 
@@ -280,13 +280,13 @@ def test_read_that_gets_no_further_than_the_lists_is_a_lack_of_time(nomad: Nomad
     nomad.jobs.seconds_per_request = 1.0
 
     # The first read takes eight seconds. The second read has 2.6 seconds, and spends two of them on the indexes.
-    assert nomad.check(S1).attempt(11.16).answer.remedy.startswith("Raise --timeout")
+    assert nomad.check(S1).attempt(11.16).answer.remedy.advice.startswith("Raise --timeout")
 
 
 def test_timeout_at_the_deadline_names_the_option_of_the_command(nomad: Nomad) -> None:
     nomad.jobs.seconds_per_request = 5.0
 
-    assert nomad.check(S1).attempt(5.0).answer.remedy.endswith("or raise --timeout.")
+    assert nomad.check(S1).attempt(5.0).answer.remedy.advice.endswith("or raise --timeout.")
 
 
 def test_broken_job_is_a_no_although_the_time_runs_out(nomad: Nomad) -> None:

@@ -148,7 +148,7 @@ def test_remedy_of_failed_poll_is_that_of_failure(
     if question in questions_with_yes:
         assert verdict.reason is VerdictReason.OK
     else:
-        assert (verdict.ok, verdict.remedy) == (False, FAILURE_REASONS[failure.reason].remedy)
+        assert (verdict.ok, str(verdict.remedy)) == (False, FAILURE_REASONS[failure.reason].remedy)
 
 
 @pytest.mark.parametrize("question", AGENT_QUESTIONS)
@@ -237,7 +237,7 @@ def test_dead_agent_has_the_failure_once_and_its_remedy() -> None:
 
     assert verdict.message.endswith(" /v1/agent/self (connection refused).")
     assert verdict.message.count("connection refused") == 1
-    assert verdict.remedy == FAILURE_REASONS[FailureReason.REFUSED].remedy
+    assert str(verdict.remedy) == FAILURE_REASONS[FailureReason.REFUSED].remedy
 
 
 def test_dead_agent_outweighs_a_rejected_token() -> None:

@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from nomad_exporter.cli.check.result import Result, downgrade_critical, format_json
+from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.report import CheckState, Report
 from nomad_exporter.verdicts.text_output import format_lines
@@ -55,7 +56,7 @@ def test_remedy_is_the_second_line() -> None:
 
 def test_own_remedy_replaces_the_remedy_of_the_reason() -> None:
     failing = report("s2", CheckState.CRITICAL)
-    verdict = replace(failing.verdict, own_remedy="Renew it.")
+    verdict = replace(failing.verdict, own_remedy=Remedy("Renew it."))
     exact = failing._replace(verdict=verdict)
 
     assert format_lines("ready", [exact]).endswith("\n  Remedy: Renew it.")

@@ -378,16 +378,16 @@ def test_due_time(situation, due):
     ("situation", "ending"),
     [
         ("service is dead", f"run the job again. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
-        ("deployment waits for promotion", "promote them: nomad job promote -namespace=shop pay"),
+        ("deployment waits for promotion", "promote them. To do that: nomad job promote -namespace=shop pay"),
         ("system job has failed everywhere", f"with the clients. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
-        ("periodic job is overdue", "a run now: nomad job periodic force -namespace=shop pay"),
+        ("periodic job is overdue", "launch it now. To do that: nomad job periodic force -namespace=shop pay"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
 )
 def test_remedy_ends_with_a_command(situation, ending):
     job, _ = SITUATIONS[situation]
 
-    assert judge_job(job, NOW).remedy.endswith(ending)
+    assert str(judge_job(job, NOW).remedy_in("")).endswith(ending)
 
 
 @pytest.mark.parametrize(
@@ -400,7 +400,7 @@ def test_remedy_ends_with_a_command(situation, ending):
     ],
 )
 def test_job_id_is_one_argument_of_the_command(job_id, arguments):
-    remedy = judge_job(service(group(0, 1), key=JobKey("-team", job_id)), NOW).remedy
+    remedy = str(judge_job(service(group(0, 1), key=JobKey("-team", job_id)), NOW).remedy_in(""))
 
     _, command = remedy.split(BEFORE_COMMAND)
     assert shlex.split(command) == ["nomad", "job", "status", "-namespace=-team", *arguments]

@@ -115,9 +115,9 @@ def test_condition_is_one_that_the_table_of_states_lists(judged):
 
 def test_every_fault_has_a_command_and_every_text_is_one_line(judged):
     for job, verdict in judged:
-        assert verdict.ok or "nomad job " in verdict.remedy, job
+        assert verdict.ok or "nomad job " in str(verdict.remedy_in("global")), job
         assert verdict.finding, job
-        assert (verdict.summary + verdict.remedy).isprintable(), job
+        assert (verdict.summary + str(verdict.remedy_in("global"))).isprintable(), job
 
 
 def test_verdict_stays_the_same_until_it_expires(judged):

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, deployment, group, service
 from tests.support.job_reports import PAYMENTS, ask_jobs, region_of, site_with_jobs
 from tests.support.pages import NOW, get, handle
@@ -20,14 +21,14 @@ def with_deployment(status):
 
 
 def test_paused_deployment_is_named_by_its_id():
-    assert judge_job(with_deployment("paused"), NOON).remedy == (
+    assert str(judge_job(with_deployment("paused"), NOON).remedy_in(UNKNOWN_REGION)) == (
         "Resume the deployment (nomad deployment resume -namespace=shop d41d8cd9), or end it (nomad deployment fail "
         f"-namespace=shop d41d8cd9). {BEFORE_COMMAND}nomad job status -namespace=shop pay"
     )
 
 
 def test_every_command_for_a_stuck_deployment_has_the_region():
-    assert judge_job(with_deployment("running"), NOON + HOUR).remedy_in("east") == (
+    assert str(judge_job(with_deployment("running"), NOON + HOUR).remedy_in("east")) == (
         "Find out what the deployment waits for. If it cannot succeed, end it (nomad deployment fail -region=east "
         f"-namespace=shop d41d8cd9). {BEFORE_COMMAND}nomad job status -region=east -namespace=shop pay"
     )
@@ -36,21 +37,16 @@ def test_every_command_for_a_stuck_deployment_has_the_region():
 def test_names_stay_text():
     verdict = judge_job(service(group(0, 2), key=JobKey("shop", "-{fail} $x")), NOON)
 
-    assert verdict.remedy_in("a b").endswith("nomad job status '-region=a b' -namespace=shop -- '-{fail} $x'")
+    assert verdict.remedy_in("a b").command == "nomad job status '-region=a b' -namespace=shop -- '-{fail} $x'"
 
 
-@pytest.mark.parametrize(
-    ("other", "query", "options"),
-    [
-        ("prod/west", "", "-region=east -namespace=shop"),
-        ("prod/west", "region=east", "-region=east -namespace=shop"),
-        ("lab/east", "", "-namespace=shop"),
-    ],
-)
-def test_report_has_the_region_if_there_are_several(other, query, options):
+@pytest.mark.parametrize(("other", "query"), [("prod/west", ""), ("prod/west", "region=east"), ("lab/east", "")])
+def test_command_of_a_report_names_the_region(other, query):
     regions = [region_of(PAYMENTS, name="prod/east"), region_of(name=other)]
 
-    assert json.loads(ask_jobs(regions, query).body)["remedy"].endswith(f"nomad job status {options} payments")
+    remedy = json.loads(ask_jobs(regions, query).body)["remedy"]
+
+    assert remedy.endswith("nomad job status -region=east -namespace=shop payments")
 
 
 @pytest.mark.parametrize(("other", "options"), [("prod/west", "-region=east -namespace"), ("lab/east", "-namespace")])

@@ -54,14 +54,14 @@ def test_client_gets_no_yes_while_a_voter_has_no_known_name() -> None:
 def test_remedy_has_the_gossip_name_of_the_server(name: str, region: str) -> None:
     fleet = {**cluster(3, monitor=[1, 2]), name: client(name, region=region)}
 
-    assert quorum(fleet, name).remedy.endswith(": nomad server force-leave -prune s3.global")
+    assert str(quorum(fleet, name).remedy).endswith(": nomad server force-leave -prune s3.global")
 
 
 def test_remedy_lists_the_voters_also_without_a_leader() -> None:
     fleet = {"s1": polled_server(1, self_answer(1, raft(1, 2, 3)), gossip(1, 2)), "c1": client(region="")}
 
-    assert "(nomad operator raft list-peers -stale)" in quorum(fleet, "c1").remedy
+    assert "(nomad operator raft list-peers -stale)" in str(quorum(fleet, "c1").remedy)
 
 
 def test_remedy_for_a_client_drains_a_definite_node() -> None:
-    assert "(nomad node drain -enable -self)" in quorum({"c1": client()}, "c1").remedy
+    assert "(nomad node drain -enable -self)" in str(quorum({"c1": client()}, "c1").remedy)

@@ -42,7 +42,9 @@ def test_voter_that_stores_nothing_does_not_count(entries: int) -> None:
     assert timeline.safe() == {"s2"}
     assert "2 of 3 voters healthy" in quorum_message(timeline, "s3")
     assert "(s2 is not storing new entries)" in quorum_message(timeline, "s3")
-    assert "the log of s2, then restart s2 first" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].remedy
+    assert (
+        "the log of s2, then restart s2 first" in timeline.evaluations()["s3"].verdicts[Question.QUORUM].remedy.advice
+    )
 
 
 def test_one_answer_that_is_behind_makes_a_voter_unknown() -> None:
@@ -292,7 +294,7 @@ def test_hanging_leader_is_the_only_server_to_stop() -> None:
     assert timeline.safe() == {"s1"}
     assert timeline.reasons(Question.QUORUM)["s2"] is VerdictReason.NO_LEADER
     assert "the cluster takes no writes until it is stopped" in quorum_message(timeline, "s1")
-    remedy = timeline.evaluations()["s2"].verdicts[Question.QUORUM].remedy
+    remedy = timeline.evaluations()["s2"].verdicts[Question.QUORUM].remedy.advice
     assert remedy.startswith("Restart s1, and no other server")
 
 

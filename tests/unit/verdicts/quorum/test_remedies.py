@@ -36,7 +36,7 @@ def test_lost_quorum_does_not_ask_to_bring_back_the_survivor() -> None:
     verdict = quorum(fleet, "s3")
 
     assert verdict.reason is VerdictReason.QUORUM_LOST
-    assert verdict.remedy == (
+    assert str(verdict.remedy) == (
         "Stop no server that works. Bring back s1, s2: check Nomad there (systemctl status nomad), then the network "
         f"from the other servers and from the exporter. Do not restart s3. {LAST_RESORT}"
     )
@@ -52,7 +52,7 @@ def test_lost_quorum_does_not_ask_to_bring_back_a_voter_that_responds(loss: Loss
         lost=dict.fromkeys(voters, loss),
     )
 
-    assert lost_quorum_remedy(state) == (
+    assert str(lost_quorum_remedy(state)) == (
         f"Stop no server that works. Check the disk (df -h) and the log of s1, s2. {LAST_RESORT}"
     )
 
@@ -62,7 +62,8 @@ def test_missing_tolerance_names_the_server_to_bring_back() -> None:
     fleet = {**fleet, "s3": dead(fleet["s3"])}
 
     assert (
-        quorum(fleet, "s1").remedy == "Do not stop any server that responds. Bring back s3 first, or add new servers."
+        str(quorum(fleet, "s1").remedy)
+        == "Do not stop any server that responds. Bring back s3 first, or add new servers."
     )
 
 
@@ -82,4 +83,4 @@ def test_removal_of_a_peer_names_the_region() -> None:
         for number in (1, 2, 3)
     }
 
-    assert quorum(fleet, "s1").remedy.endswith(": nomad operator raft remove-peer -region=east -peer-id=id-4")
+    assert str(quorum(fleet, "s1").remedy).endswith(": nomad operator raft remove-peer -region=east -peer-id=id-4")

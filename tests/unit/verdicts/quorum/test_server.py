@@ -147,23 +147,27 @@ def test_remedy_removes_only_voters_that_gossip_does_not_know() -> None:
     replaced, old_style = RaftServer("Voter", "id-4", rpc(4)), RaftServer("Voter", rpc(4), rpc(4))
     command = "nomad operator raft remove-peer"
 
-    assert quorum(with_old_voter(gossip(1, 2, 3), replaced), "s1").remedy.endswith(f": {command} -peer-id=id-4")
-    assert quorum(with_old_voter(gossip(1, 2, 3, left=[4]), replaced), "s1").remedy.endswith(f"{command} -peer-id=id-4")
-    assert quorum(with_old_voter(gossip(1, 2, 3), old_style), "s1").remedy.endswith(f"{command} -peer-address={rpc(4)}")
-    assert command not in quorum(with_old_voter(gossip(1, 2, 3, failed=[4]), replaced), "s1").remedy
+    assert str(quorum(with_old_voter(gossip(1, 2, 3), replaced), "s1").remedy).endswith(f": {command} -peer-id=id-4")
+    assert str(quorum(with_old_voter(gossip(1, 2, 3, left=[4]), replaced), "s1").remedy).endswith(
+        f"{command} -peer-id=id-4"
+    )
+    assert str(quorum(with_old_voter(gossip(1, 2, 3), old_style), "s1").remedy).endswith(
+        f"{command} -peer-address={rpc(4)}"
+    )
+    assert command not in str(quorum(with_old_voter(gossip(1, 2, 3, failed=[4]), replaced), "s1").remedy)
 
 
 def test_id_in_a_command_is_one_word_for_a_shell() -> None:
     configuration = (*raft(1, 2, 3), RaftServer("Voter", "$(reboot)", rpc(4)))
     fleet = {f"s{each}": polled_server(each, self_answer(each, configuration), gossip(1, 2, 3)) for each in (1, 2, 3)}
 
-    assert quorum(fleet, "s1").remedy.endswith("remove-peer '-peer-id=$(reboot)'")
+    assert str(quorum(fleet, "s1").remedy).endswith("remove-peer '-peer-id=$(reboot)'")
 
 
 @pytest.mark.parametrize("voters", [1, 2])
 def test_too_small_cluster_is_not_asked_to_bring_back_voters(voters: int) -> None:
-    assert "add servers" in quorum(cluster(voters), "s1").remedy
-    assert "Bring back" not in quorum(cluster(voters), "s1").remedy
+    assert "add servers" in str(quorum(cluster(voters), "s1").remedy)
+    assert "Bring back" not in str(quorum(cluster(voters), "s1").remedy)
 
 
 def test_message_names_five_unhealthy_voters_at_most() -> None:
@@ -528,7 +532,7 @@ def test_remedy_for_one_monitored_server_is_to_list_every_server(
     verdict = quorum(cluster(3, monitor=monitor), "s1", thresholds)
 
     assert verdict.reason is VerdictReason.INSUFFICIENT_EVIDENCE
-    assert verdict.remedy == (LIST_EVERY_SERVER if is_own else VERDICT_REASONS[verdict.reason].remedy)
+    assert str(verdict.remedy) == (str(LIST_EVERY_SERVER) if is_own else VERDICT_REASONS[verdict.reason].remedy)
 
 
 def test_remedy_differs_if_the_other_servers_are_listed_but_do_not_respond() -> None:
@@ -536,7 +540,7 @@ def test_remedy_differs_if_the_other_servers_are_listed_but_do_not_respond() -> 
     verdict = quorum(fleet, "s1")
 
     assert verdict.reason is VerdictReason.INSUFFICIENT_EVIDENCE
-    assert verdict.remedy == VERDICT_REASONS[verdict.reason].remedy
+    assert str(verdict.remedy) == VERDICT_REASONS[verdict.reason].remedy
 
 
 def test_message_says_that_gossip_is_the_only_evidence() -> None:
