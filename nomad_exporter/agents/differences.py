@@ -4,34 +4,38 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.events import MEMBER_KINDS, AgentChange, ChangedMember, FailedSource, NewLeader, poll_event
 from nomad_exporter.agents.history import Gossip, LastLeader, Transition
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.changes.events import Event
+from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 
 
-def find_changes(before: Snapshot, after: Snapshot, restart_proofs: tuple[str, ...]) -> Iterator[Change]:
+def find_changes(before: Snapshot, after: Snapshot, restart_proofs: tuple[str, ...]) -> Iterator[Event]:
     """Yield the changes from ``before`` to ``after``. The history of ``after`` must include the newest answer.
 
     An answer is compared with the previous answer of the same agent, however old that answer is. A first answer has
     nothing to be compared with, so it increments no counter.
     """
-    yield from _poll_changes(before, after)
-    yield from _health_changes(before, after)
-    yield from _identity_changes(before.identity, after.identity)
+    agent = after.agent
+    yield from _poll_changes(agent, before, after)
+    yield from _health_changes(agent, before, after)
+    yield from _identity_changes(agent, before.identity, after.identity)
     answers = comparable_answers(before, after)
     if answers:
         old_answer, new_answer = answers
         if restart_proofs:
-            yield Change(Event.RESTARTED, {"proof": ",".join(restart_proofs)}, (Transition.RESTARTS, ()))
-        yield from _version_changes(old_answer, new_answer)
-        yield from _leader_changes(before.history.leader, after.history.leader)
-        yield from _raft_changes(old_answer, new_answer)
+            fields = {"proof": ",".join(restart_proofs)}
+            yield poll_event(agent, AgentChange.RESTARTED, fields, (Transition.RESTARTS, ()))
+        yield from _version_changes(agent, old_answer, new_answer)
+        yield from _leader_changes(agent, before.history.leader, after.history.leader)
+        yield from _raft_changes(agent, old_answer, new_answer)
     if before[MEMBERS].answer:
-        yield from _member_changes(before.history.gossip, after.history.gossip)
+        yield from _member_changes(agent, before.history.gossip, after.history.gossip)
 
 
 def comparable_answers(before: Snapshot, after: Snapshot) -> tuple[AgentSelf, AgentSelf] | None:
@@ -46,20 +50,22 @@ def comparable_answers(before: Snapshot, after: Snapshot) -> tuple[AgentSelf, Ag
     return old, new
 
 
-def _poll_changes(before: Snapshot, after: Snapshot) -> Iterator[Change]:
+def _poll_changes(agent: Agent, before: Snapshot, after: Snapshot) -> Iterator[Event]:
     """Yield the failures that have begun or ended."""
     old_failures = _failures_by_reason(before)
     new_failures = _failures_by_reason(after)
     for reason in new_failures.keys() - old_failures.keys():
-        yield _poll_failed(new_failures[reason])
+        yield _poll_failed(agent, new_failures[reason])
     answer = after[SELF].answer
     if answer and not before[SELF].answer and not new_failures:
-        yield Change(Event.AGENT_UP, {"roles": ",".join(sorted(answer.roles)), "version": answer.version})
+        fields = {"roles": ",".join(sorted(answer.roles)), "version": answer.version}
+        yield poll_event(agent, AgentChange.AGENT_UP, fields)
     elif old_failures and not new_failures:
-        yield Change(Event.AGENT_RECOVERED)
+        yield poll_event(agent, AgentChange.AGENT_RECOVERED)
     elif new_failures.keys() < old_failures.keys():
         for reason in old_failures.keys() - new_failures.keys():
-            yield Change(Event.POLL_RECOVERED, {"source": old_failures[reason].source, "reason": reason})
+            fields = {"source": old_failures[reason].source, "reason": reason}
+            yield poll_event(agent, AgentChange.POLL_RECOVERED, fields)
 
 
 def _failures_by_reason(snapshot: Snapshot) -> dict[str, FailedSource]:
@@ -72,16 +78,16 @@ def _failures_by_reason(snapshot: Snapshot) -> dict[str, FailedSource]:
     }
 
 
-def _poll_failed(failed: FailedSource) -> Change:
+def _poll_failed(agent: Agent, failed: FailedSource) -> Event:
     failure = failed.failure
     fields = {"source": failed.source, "reason": str(failure.reason), "detail": failure.detail}
     if failure.file:
         fields["file"] = failure.file
     fields["remedy"] = failure_remedy(failure)
-    return Change(Event.POLL_FAILED, fields, payload=failed)
+    return poll_event(agent, AgentChange.POLL_FAILED, fields, payload=failed)
 
 
-def _health_changes(before: Snapshot, after: Snapshot) -> Iterator[Change]:
+def _health_changes(agent: Agent, before: Snapshot, after: Snapshot) -> Iterator[Event]:
     """Yield a change for each role whose health changed. A role that is unhealthy at first is logged, not counted."""
     old_checks = _health_checks(before)
     for role, check in sorted(_health_checks(after).items()):
@@ -89,14 +95,14 @@ def _health_changes(before: Snapshot, after: Snapshot) -> Iterator[Change]:
         was_healthy = old_check is None or old_check.ok
         if check.ok == was_healthy:
             continue
-        event = Event.HEALTHY if check.ok else Event.UNHEALTHY
+        kind = AgentChange.HEALTHY if check.ok else AgentChange.UNHEALTHY
         fields: dict[str, str] = {"role": role}
         if not check.ok:
             fields["detail"] = check.message
         if old_check is None:
-            yield Change(event, fields)
+            yield poll_event(agent, kind, fields)
         else:
-            yield Change(event, fields, (Transition.HEALTH_TRANSITIONS, (str(role), str(event))))
+            yield poll_event(agent, kind, fields, (Transition.HEALTH_TRANSITIONS, (str(role), kind.name)))
 
 
 def _health_checks(snapshot: Snapshot) -> Mapping[Role, Check]:
@@ -104,21 +110,21 @@ def _health_checks(snapshot: Snapshot) -> Mapping[Role, Check]:
     return answer.plain.checks if answer else {}
 
 
-def _identity_changes(old: Identity, new: Identity) -> Iterator[Change]:
+def _identity_changes(agent: Agent, old: Identity, new: Identity) -> Iterator[Event]:
     """Yield a change when several agents begin to answer at the address, and when only one agent is left."""
     if new.has_several and not old.has_several:
-        yield Change(Event.SEVERAL_AGENTS, {"ids": ",".join(new.ids)})
+        yield poll_event(agent, AgentChange.SEVERAL_AGENTS, {"ids": ",".join(new.ids)})
     elif old.has_several and not new.has_several:
-        yield Change(Event.ONE_AGENT, {"id": new.ids[-1]})
+        yield poll_event(agent, AgentChange.ONE_AGENT, {"id": new.ids[-1]})
 
 
-def _version_changes(old: AgentSelf, new: AgentSelf) -> Iterator[Change]:
+def _version_changes(agent: Agent, old: AgentSelf, new: AgentSelf) -> Iterator[Event]:
     if old.version and new.version and old.version != new.version:
         fields = {"from": old.version, "to": new.version}
-        yield Change(Event.VERSION_CHANGED, fields, (Transition.VERSION_CHANGES, ()))
+        yield poll_event(agent, AgentChange.VERSION_CHANGED, fields, (Transition.VERSION_CHANGES, ()))
 
 
-def _leader_changes(old: LastLeader, new: LastLeader) -> Iterator[Change]:
+def _leader_changes(agent: Agent, old: LastLeader, new: LastLeader) -> Iterator[Event]:
     """Yield a change when the leader is found, changed, lost or recovered.
 
     A lost leader is counted only once the next leader is known. If the same leader returns, that counts as a loss. If
@@ -128,30 +134,31 @@ def _leader_changes(old: LastLeader, new: LastLeader) -> Iterator[Change]:
         if old.address:
             fields = {"from": old.address, "to": new.address}
             payload = NewLeader(old.address, new.address)
-            yield Change(Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), payload)
+            yield poll_event(agent, AgentChange.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), payload)
         else:
-            yield Change(Event.LEADER_FOUND, {"leader": new.address})
+            yield poll_event(agent, AgentChange.LEADER_FOUND, {"leader": new.address})
     elif new.is_lost and not old.is_lost:
-        yield Change(Event.LEADER_LOST, {"leader": new.address})
+        yield poll_event(agent, AgentChange.LEADER_LOST, {"leader": new.address})
     elif old.is_lost and not new.is_lost:
-        yield Change(Event.LEADER_BACK, {"leader": new.address}, (Transition.LEADER_LOSSES, ()))
+        yield poll_event(agent, AgentChange.LEADER_BACK, {"leader": new.address}, (Transition.LEADER_LOSSES, ()))
 
 
-def _raft_changes(old: AgentSelf, new: AgentSelf) -> Iterator[Change]:
+def _raft_changes(agent: Agent, old: AgentSelf, new: AgentSelf) -> Iterator[Event]:
     """Yield a change for a new Raft state, and a change for a higher term."""
     old_state = old.texts.get("raft.state", "")
     new_state = new.texts.get("raft.state", "")
     if old_state != new_state and old_state in RAFT_STATES and new_state in RAFT_STATES:
         fields = {"from": old_state, "to": new_state}
-        yield Change(Event.RAFT_STATE, fields, (Transition.RAFT_STATE_TRANSITIONS, (old_state, new_state)))
+        transition = (Transition.RAFT_STATE_TRANSITIONS, (old_state, new_state))
+        yield poll_event(agent, AgentChange.RAFT_STATE, fields, transition)
     old_term = old.numbers.get("raft.term")
     new_term = new.numbers.get("raft.term")
     if old_term is not None and new_term is not None and new_term > old_term:
         fields = {"from": str(old_term), "to": str(new_term)}
-        yield Change(Event.TERM, fields, (Transition.RAFT_TERM_INCREASES, ()))
+        yield poll_event(agent, AgentChange.TERM, fields, (Transition.RAFT_TERM_INCREASES, ()))
 
 
-def _member_changes(old: Gossip, new: Gossip) -> Iterator[Change]:
+def _member_changes(agent: Agent, old: Gossip, new: Gossip) -> Iterator[Event]:
     """Yield a change for each member of gossip that has a new status, has appeared or has vanished."""
     if old is new:
         return
@@ -163,10 +170,12 @@ def _member_changes(old: Gossip, new: Gossip) -> Iterator[Change]:
         if old_status and new_status and old_status != new_status:
             fields = {"member": name, "from": old_status}
             transition = (Transition.MEMBER_TRANSITIONS, (old_status, new_status))
-            yield Change(Event(f"member_{new_status}"), fields, transition, ChangedMember(name))
+            yield poll_event(agent, MEMBER_KINDS[new_status], fields, transition, ChangedMember(name, new_status))
     for name in sorted(new_names - old_names):
         fields = {"member": name, "status": new.members[name]}
-        yield Change(Event.MEMBER_APPEARED, fields, (Transition.MEMBERS_APPEARED, ()), ChangedMember(name))
+        payload = ChangedMember(name, "appeared")
+        yield poll_event(agent, AgentChange.MEMBER_APPEARED, fields, (Transition.MEMBERS_APPEARED, ()), payload)
     for name in sorted(old_names - new_names):
         fields = {"member": name, "from": old.members[name]}
-        yield Change(Event.MEMBER_VANISHED, fields, (Transition.MEMBERS_VANISHED, ()), ChangedMember(name))
+        payload = ChangedMember(name, "vanished")
+        yield poll_event(agent, AgentChange.MEMBER_VANISHED, fields, (Transition.MEMBERS_VANISHED, ()), payload)

@@ -1,78 +1,53 @@
-"""Events: the kinds of changes of an agent, and their log lines."""
+"""The events that the polls of an agent show: their kinds and their payloads."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass, field
-from enum import StrEnum
+from dataclasses import dataclass
 
 from nomad_exporter.agents.history import TransitionKey
+from nomad_exporter.changes.events import Category, Entity, Event, Kind
+from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.failures import Failure
 
-
-class Event(StrEnum):
-    """A kind of change. The value is the field ``event`` of the log line."""
-
-    POLL_FAILED = "poll_failed"
-    POLL_RECOVERED = "poll_recovered"
-    AGENT_UP = "agent_up"
-    AGENT_RECOVERED = "agent_recovered"
-    HEALTHY = "healthy"
-    UNHEALTHY = "unhealthy"
-    RESTARTED = "restarted"
-    VERSION_CHANGED = "version_changed"
-    LEADER_FOUND = "leader_found"
-    LEADER_CHANGED = "leader_changed"
-    LEADER_LOST = "leader_lost"
-    LEADER_BACK = "leader_back"
-    RAFT_STATE = "raft_state"
-    TERM = "term"
-    SEVERAL_AGENTS = "several_agents"
-    ONE_AGENT = "one_agent"
-    MEMBER_ALIVE = "member_alive"
-    MEMBER_LEAVING = "member_leaving"
-    MEMBER_LEFT = "member_left"
-    MEMBER_FAILED = "member_failed"
-    MEMBER_APPEARED = "member_appeared"
-    MEMBER_VANISHED = "member_vanished"
-    TRUNCATED = "truncated"
+_AGENTS = Category("agent")
 
 
-@dataclass(frozen=True, slots=True)
-class LineKind:
-    """What log lines of one kind have in common: the message, and the ``logging`` level."""
+class AgentChange:
+    """The kinds of events between two snapshots of an agent."""
 
-    message: str
-    level: int = logging.INFO
+    POLL_FAILED = Kind("poll_failed", "poll failed", logging.WARNING)
+    POLL_RECOVERED = Kind("poll_recovered", "poll recovered")
+    AGENT_UP = Kind("agent_up", "agent is up", phrase="first answered")
+    AGENT_RECOVERED = Kind("agent_recovered", "agent recovered", phrase="recovered")
+    HEALTHY = Kind("healthy", "agent healthy", phrase="healthy")
+    UNHEALTHY = Kind("unhealthy", "agent unhealthy", logging.WARNING, phrase="unhealthy")
+    RESTARTED = Kind("restarted", "agent restarted", phrase="restarted")
+    VERSION_CHANGED = Kind("version_changed", "version changed")
+    LEADER_FOUND = Kind("leader_found", "leader found")
+    LEADER_CHANGED = Kind("leader_changed", "leader changed")
+    LEADER_LOST = Kind("leader_lost", "leader lost")
+    LEADER_BACK = Kind("leader_back", "leader recovered")
+    RAFT_STATE = Kind("raft_state", "raft state changed")
+    TERM = Kind("term", "raft term increased")
+    SEVERAL_AGENTS = Kind("several_agents", "several agents answer at this address", logging.WARNING)
+    ONE_AGENT = Kind("one_agent", "one agent answers at this address")
+    MEMBER_ALIVE = Kind("member_alive", "member alive")
+    MEMBER_LEAVING = Kind("member_leaving", "member leaving")
+    MEMBER_LEFT = Kind("member_left", "member left")
+    MEMBER_FAILED = Kind("member_failed", "member failed")
+    MEMBER_APPEARED = Kind("member_appeared", "member appeared")
+    MEMBER_VANISHED = Kind("member_vanished", "member vanished")
 
 
-EVENTS: Mapping[Event, LineKind] = {
-    Event.POLL_FAILED: LineKind("poll failed", logging.WARNING),
-    Event.POLL_RECOVERED: LineKind("poll recovered"),
-    Event.AGENT_UP: LineKind("agent is up"),
-    Event.AGENT_RECOVERED: LineKind("agent recovered"),
-    Event.HEALTHY: LineKind("agent healthy"),
-    Event.UNHEALTHY: LineKind("agent unhealthy", logging.WARNING),
-    Event.RESTARTED: LineKind("agent restarted"),
-    Event.VERSION_CHANGED: LineKind("version changed"),
-    Event.LEADER_FOUND: LineKind("leader found"),
-    Event.LEADER_CHANGED: LineKind("leader changed"),
-    Event.LEADER_LOST: LineKind("leader lost"),
-    Event.LEADER_BACK: LineKind("leader recovered"),
-    Event.RAFT_STATE: LineKind("raft state changed"),
-    Event.TERM: LineKind("raft term increased"),
-    Event.SEVERAL_AGENTS: LineKind("several agents answer at this address", logging.WARNING),
-    Event.ONE_AGENT: LineKind("one agent answers at this address"),
-    Event.MEMBER_ALIVE: LineKind("member alive"),
-    Event.MEMBER_LEAVING: LineKind("member leaving"),
-    Event.MEMBER_LEFT: LineKind("member left"),
-    Event.MEMBER_FAILED: LineKind("member failed"),
-    Event.MEMBER_APPEARED: LineKind("member appeared"),
-    Event.MEMBER_VANISHED: LineKind("member vanished"),
-    Event.TRUNCATED: LineKind("further changes omitted"),
+MEMBER_KINDS: Mapping[str, Kind] = {
+    "alive": AgentChange.MEMBER_ALIVE,
+    "leaving": AgentChange.MEMBER_LEAVING,
+    "left": AgentChange.MEMBER_LEFT,
+    "failed": AgentChange.MEMBER_FAILED,
 }
-"""The message and the level with which each event is logged."""
+"""The kind of event with which a member enters each status in gossip."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,19 +68,25 @@ class NewLeader:
 
 @dataclass(frozen=True, slots=True)
 class ChangedMember:
-    """The payload of the ``MEMBER_`` events: the name of the server in gossip."""
+    """The payload of the ``MEMBER_`` events: the name of the server in gossip, and what has become of the server."""
 
     name: str
+    outcome: str
+    """The new status, or ``appeared`` or ``vanished``."""
 
 
-@dataclass(frozen=True, slots=True)
-class Change:
-    """A change from one snapshot to the next."""
+def about_agent(agent: AgentKey) -> Entity:
+    """Return an agent as the entity of an event."""
+    _, name = agent
+    return Entity(_AGENTS, name, (("agent", name),), agent=agent)
 
-    event: Event
-    fields: Mapping[str, str] = field(default_factory=dict)
-    """The fields of the log line, besides ``event`` and ``agent``."""
-    transition: TransitionKey | None = None
-    """The counter that the change increments; None if the change is only logged."""
-    payload: FailedSource | NewLeader | ChangedMember | None = None
-    """The values that the status page needs to relate this change to others. ``fields`` are only for display."""
+
+def poll_event(
+    agent: Agent,
+    kind: Kind,
+    fields: Mapping[str, str] | None = None,
+    transition: TransitionKey | None = None,
+    payload: FailedSource | NewLeader | ChangedMember | None = None,
+) -> Event:
+    """Return an event that a poll of ``agent`` has shown."""
+    return Event(kind, about_agent(agent.key), fields or {}, payload=payload, transition=transition)

@@ -9,12 +9,12 @@ from typing import Any, Protocol
 
 from msgspec import structs
 
-from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.node_name import with_node_name
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
+from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -155,7 +155,7 @@ class Poller:
     """The timeout of one poll."""
     sources: Collection[Source[Any]]
     """The enabled sources."""
-    on_changes: Callable[[Agent, Sequence[Change]], None]
+    on_changes: Callable[[Sequence[Event]], None]
     """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer."""
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader."""
@@ -184,7 +184,7 @@ class Poller:
         reading = self._with_token(agent, wire, reading)
         changes = self.store.record(agent, reading)
         if changes or reading.outcome != previous:
-            self.on_changes(agent, changes)
+            self.on_changes(changes)
         self._follow_up(before, reading)
         if has_hung(reading, self.seconds):
             return PollOutcome.HUNG

@@ -10,12 +10,12 @@ from typing import Any, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.first_polls import FirstPolls
 from nomad_exporter.agents.servers import ServerIndex
 from nomad_exporter.agents.snapshot import Leadership, Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import Source
@@ -58,7 +58,7 @@ class Store(Generic[R]):
         """The names of the clusters that have agents."""
         self.replace(agents)
 
-    def record(self, agent: Agent, reading: Reading[Any], *, use_former_leader: bool = False) -> tuple[Change, ...]:
+    def record(self, agent: Agent, reading: Reading[Any], *, use_former_leader: bool = False) -> tuple[Event, ...]:
         """Record a reading, and return the changes that it caused.
 
         Discard the reading if a reload has removed or changed the agent, if its source is disabled, or after ``stop``.

@@ -9,12 +9,12 @@ from msgspec import structs
 
 from nomad_exporter.agents.attribution import attribute
 from nomad_exporter.agents.differences import comparable_answers, find_changes
-from nomad_exporter.agents.events import Change
-from nomad_exporter.agents.history import Gossip, History, LastLeader, initial_counts
+from nomad_exporter.agents.history import Gossip, History, LastLeader, Transition, initial_counts
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.restarts import find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
+from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
@@ -26,7 +26,7 @@ SILENT_POLLS = 2
 
 def apply(
     before: Snapshot, reading: Reading[Any], required_index: Number | None = None
-) -> tuple[Snapshot, tuple[Change, ...]]:
+) -> tuple[Snapshot, tuple[Event, ...]]:
     """Return the snapshot after ``reading``, and the changes from ``before``.
 
     ``required_index`` is the Raft index that a server must have stored by then, or None if that index is not known.
@@ -41,7 +41,8 @@ def apply(
     history = _update_history(before, after, reading, has_restarted)
     replication = _update_replication(after, reading, required_index, has_restarted)
     changes = tuple(find_changes(before, structs.replace(after, history=history), restart_proofs))
-    transitions = [change.transition for change in changes if change.transition]
+    counted = [change.transition for change in changes if change.transition]
+    transitions = [(Transition(name), labels) for name, labels in counted]
 
     unhealthy_since = None
     if not after.reaches_leader:

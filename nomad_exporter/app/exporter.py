@@ -18,11 +18,9 @@ from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit, warn_of_required_restart
 from nomad_exporter.base import logs
-from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.limits import BURST_SECONDS
-from nomad_exporter.changes.log import CHECK_SECONDS, ChangeLog
-from nomad_exporter.changes.node_differences import KnownNodes
-from nomad_exporter.conclusions.fleet_state import FleetState, next_state
+from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.watch import CHECK_SECONDS, Watch
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
@@ -30,7 +28,6 @@ from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CH
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
-from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -102,13 +99,8 @@ class Exporter:
         self.record_reload("configuration", is_successful=True)
         self._agents = Store(config.agents, render_agent)
         self._regions = RegionStore(render_listing)
-        self._change_log = ChangeLog(
-            self._clock,
-            self._next_fleet_state,
-            request_check=self._hasten_verdicts,
-            jobs=self._known_jobs,
-            nodes=self._known_nodes,
-        )
+        self._change_log = ChangeLog(self._clock)
+        self._watch = Watch(self._change_log, lambda: self.site, self._clock, self._hasten_verdicts)
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -120,7 +112,7 @@ class Exporter:
             regions=self._regions,
             find_wire=self._fleet.find_transport,
             clock=self._clock,
-            on_changes=self._change_log.log_changes,
+            on_changes=self._watch.log_changes,
             without_blocking_polls=self._workers.waiting,
         )
         self._discoverer = Discoverer(
@@ -150,7 +142,7 @@ class Exporter:
     def start(self) -> None:
         """Start polling."""
         self._agents.record_activity(self._clock())
-        self.add_chore(_VERDICTS_CHORE, CHECK_SECONDS, self._change_log.check)
+        self.add_chore(_VERDICTS_CHORE, CHECK_SECONDS, self._watch.check)
         self._schedule.start()
         self._schedule.hasten_chore(SYSTEMD_CHORE, READY_SECONDS)
 
@@ -295,7 +287,7 @@ class Exporter:
             clock=self._clock,
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
-            on_changes=self._change_log.log_changes,
+            on_changes=self._watch.log_changes,
             on_behind=self._poll_again_soon,
             on_return=self._identify_at_once,
             on_membership_change=self._hasten_discovery,
@@ -310,21 +302,11 @@ class Exporter:
             regions=self._regions,
             reload=self.request_reload if config.enable_lifecycle else None,
             recent_events=self._change_log.recent_events,
-            fleet_state=self._change_log.fleet_state,
+            fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
             own_agent=config.own_agent,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
-
-    def _next_fleet_state(self, known: FleetState, now: Instant) -> FleetState:
-        fleet = [entry.snapshot for entry in self._agents.entries()]
-        return next_state(known, fleet, self._agents.polled_clusters, now, self.site.thresholds)
-
-    def _known_jobs(self, now: Instant) -> list[RegionJobs]:
-        return self.site.jobs(now)
-
-    def _known_nodes(self, now: Instant) -> KnownNodes:
-        return self.site.nodes(now)
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)

@@ -1,1 +1,5 @@
-"""What has changed over time: typed events, the log that writes them, and the timelines of agents and clusters."""
+"""The event, the limits on events, and the log that writes them.
+
+This package knows no subject. Each subject has its kinds of events in ``events.py``, and finds them in
+``differences.py``.
+"""

@@ -1,123 +1,108 @@
-"""Events: what happened to an agent or a cluster, as typed values.
-
-The log and the status page each derive their own text from an event.
-``job_events.py`` has the events of jobs, and ``node_events.py`` those of nodes.
-"""
+"""The event: something happened to an agent, a cluster, a node or a job. Its log line follows from its values."""
 
 from __future__ import annotations
 
+import logging
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from typing import NamedTuple
 
-from nomad_exporter.agents.events import Change
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.job_events import AnyJobEvent, JobChange
-from nomad_exporter.changes.node_events import NodeEvent
-from nomad_exporter.nomad.agent import AgentKey, unique_name
-from nomad_exporter.verdicts.cluster import ClusterStatus
-from nomad_exporter.verdicts.quorum.state import VoterHealth
-from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.base.text import shorten
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey, RegionKey, unique_name
 
 
 @dataclass(frozen=True, slots=True)
-class PollEvent:
-    """A poll of an agent showed a change, such as a failure, a restart or a new leader."""
-
-    agent: AgentKey
-    change: Change
-
-
-@dataclass(frozen=True, slots=True)
-class VerdictEvent:
-    """The verdict ``live`` or ``ready`` about an agent has a new reason."""
-
-    agent: AgentKey
-    verdict: Verdict
-
-
-AgentEvent = PollEvent | VerdictEvent
-"""An event about a single agent."""
-
-
-@dataclass(frozen=True, slots=True)
-class Voters:
-    """The numbers of voters in a cluster."""
-
-    total: int
-    by_health: Mapping[VoterHealth, int]
-    quorum_size: int
-
-
-@dataclass(frozen=True, slots=True)
-class Conflict:
-    """The servers that contradict each other, and what to do about it."""
-
-    servers: tuple[str, ...]
-    remedy: str
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterEvent:
-    """A cluster has a new status."""
+class Kind:
+    """What has happened. ``name`` is the field ``event`` of the log line, and ``level`` is a level of ``logging``."""
 
     name: str
-    region: str
-    status: ClusterStatus
-    previous_status: ClusterStatus | None = None
-    """None if this is the first status of the cluster."""
-    is_as_planned: bool = False
-    """Whether the cluster lacks failure tolerance only because it was planned with too few voters."""
-    voters: Voters | None = None
-    """None if the voters are not known."""
-    conflict: Conflict | None = None
-    """None unless the status is ``CONFLICTING``."""
+    message: str
+    level: int = logging.INFO
+    phrase: str = ""
+    """The words that follow a name on the status page, as in "s1 restarted". If empty, ``message`` is shown."""
 
 
 @dataclass(frozen=True, slots=True)
-class CombinedEvent:
-    """The same thing happened to several agents at once."""
+class Category:
+    """A sort of entity, such as ``job``. A combined line has the number of entities in the field ``{noun}s``."""
 
-    first: AgentEvent
-    """The event of the first agent. It stands for the events of all the agents."""
-    agents: tuple[AgentKey, ...]
+    noun: str
+    is_always_combined: bool = False
+    """Whether equal events share one line from the first event on."""
+    is_frequent: bool = False
+    """Whether events occur all day. They are kept and shown apart, so that they do not push out the rare events."""
+
+
+class Entity(NamedTuple):
+    """Whom an event is about."""
+
+    category: Category
+    name: str
+    fields: tuple[tuple[str, str], ...]
+    """The log fields that name the entity in a line of its own."""
+    agent: AgentKey | None = None
+    """The agent whose own status page shows the events of the entity."""
+    region: RegionKey | None = None
+    """If set, the entity shares its rate limit with the rest of this region, and is combined only within the region."""
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """Something happened to one entity, or to several entities at once."""
+
+    kind: Kind
+    about: Entity
+    fields: Mapping[str, str] = field(default_factory=dict)
+    """The log fields that must be equal if events are to be combined."""
+    _: KW_ONLY
+    details: Mapping[str, str] = field(default_factory=dict)
+    """The log fields that may differ between equal events, such as a message with an age. Combining drops them."""
+    summary: str = ""
+    """The details in words, for the status page. If empty, the status page lists ``fields``."""
+    payload: object = None
+    """The typed value by which the status page relates this event to others. All texts are only for display."""
+    transition: tuple[str, tuple[str, ...]] | None = None
+    """The change counter that the event increments, with its label values. None if the event is only logged."""
+    combined: tuple[Entity, ...] = ()
+    """If this event stands for several equal events, all their entities. The other values are those of the first."""
 
     @property
-    def agent_names(self) -> list[str]:
-        """The names of the agents. A name that several of them have includes the cluster."""
-        counts = Counter(name for _, name in self.agents)
+    def entities(self) -> tuple[Entity, ...]:
+        """Everyone whom the event is about."""
+        return self.combined or (self.about,)
+
+    @property
+    def names(self) -> list[str]:
+        """The names of the entities. A name that several agents have includes the cluster."""
+        counts = Counter(entity.name for entity in self.entities)
         shared = {name for name, count in counts.items() if count > 1}
-        return [unique_name(agent, shared) for agent in self.agents]
+        return [unique_name(entity.agent, shared) if entity.agent else entity.name for entity in self.entities]
 
+    def log_fields(self) -> dict[str, str]:
+        """Return the fields of the log line, in the order in which they are written."""
+        about = self.about
+        fields = {"event": self.kind.name, **self.fields}
+        if self.combined:
+            fields[f"{about.category.noun}s"] = str(len(self.combined))
+            fields["names"] = ",".join(shorten(self.names))
+        else:
+            fields.update(about.fields)
+            fields.update(self.details)
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class OmittedEvents:
-    """An agent, a cluster or a region had more events of one kind than the log's rate limit allows."""
-
-    subject: AgentKey
-    """The agent. A cluster appears as an agent of the default cluster with a name like ``prod/east``."""
-    event_name: str
-    """The log field ``event`` of the omitted events."""
-    count: int
-
-
-LimitedEvent = AgentEvent | ClusterEvent | AnyJobEvent | NodeEvent
-"""An event to which the limits of the log apply."""
-
-FleetEvent = LimitedEvent | CombinedEvent | OmittedEvents
-"""Any event that the log writes and the status page shows."""
-
-
-def is_about_jobs(event: FleetEvent) -> bool:
-    """Return whether an event is about jobs, and not about agents or clusters."""
-    if isinstance(event, OmittedEvents):
-        return isinstance(event.event_name, JobChange)
-    return isinstance(event, AnyJobEvent)
+        if about.region:
+            fields["nomad_cluster"] = about.region.cluster
+            fields["nomad_region"] = about.region.name
+        elif about.agent and not self.combined:
+            cluster, _ = about.agent
+            if cluster != DEFAULT_CLUSTER:
+                fields["nomad_cluster"] = cluster
+        return fields
 
 
 class DatedEvent(NamedTuple):
     """An event, and the time at which it was logged."""
 
     at: Instant
-    event: FleetEvent
+    event: Event

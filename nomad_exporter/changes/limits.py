@@ -1,25 +1,22 @@
-"""The limits of the log: no agent can fill it, and equal events of many agents or jobs become one line.
+"""The limits of the log: no agent can fill it, and equal events of many entities become one line.
 
 All times are monotonic seconds. Nothing here is thread-safe.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field, replace
 
-from nomad_exporter.base.text import shorten
-from nomad_exporter.changes.events import AgentEvent, ClusterEvent, CombinedEvent, LimitedEvent, OmittedEvents
-from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobChange, JobEvent
-from nomad_exporter.changes.lines import common_fields, event_name
-from nomad_exporter.changes.node_events import NodeEvent
-from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey, RegionKey
+from nomad_exporter.changes.events import Entity, Event, Kind
+
+TRUNCATED = Kind("truncated", "further changes omitted")
+"""The kind of event that says how many events the rate limit has omitted."""
 
 MAX_LINES = 20
-"""How many events of one kind are logged for one agent or cluster in ``WINDOW_SECONDS``. The rest are counted.
+"""How many lines of one kind one agent or region can cause in ``WINDOW_SECONDS``. Further events are counted.
 
-An agent can send anything, such as a thousand new members in each answer. The jobs of a region share one limit,
-and so do its nodes.
+An agent can send anything, such as a thousand new members in each answer.
 """
 
 WINDOW_SECONDS = 60.0
@@ -43,62 +40,69 @@ A burst is a series of equal events within ``BURST_SECONDS``.
 
 @dataclass(slots=True)
 class _Window:
-    """Counts the events of one kind about one agent or cluster."""
+    """Counts the events of one kind about one agent or region."""
 
     began_at: float
+    first: Event
     admitted: int = 0
     omitted: int = 0
 
 
 class RateLimiter:
-    """Limits the events of each kind about each agent or cluster to ``MAX_LINES`` in ``WINDOW_SECONDS``."""
+    """Limits the events of each kind about each agent or region to ``MAX_LINES`` in ``WINDOW_SECONDS``."""
 
     def __init__(self) -> None:
-        self._windows: dict[tuple[AgentKey, str], _Window] = {}
+        self._windows: dict[Hashable, _Window] = {}
 
-    def admit(self, event: LimitedEvent, now: float) -> bool:
+    def admit(self, event: Event, now: float) -> bool:
         """Count an event, and return whether it is within the limit."""
-        window = self._windows.setdefault((_subject(event), event_name(event)), _Window(now))
+        key = (event.about.region or event.about, event.kind.name)
+        window = self._windows.setdefault(key, _Window(now, event))
         if window.admitted >= MAX_LINES:
-            window.omitted += event.count if isinstance(event, CombinedJobEvent) else 1
+            window.omitted += 1
             return False
         window.admitted += 1
         return True
 
-    def expire(self, now: float) -> list[OmittedEvents]:
-        """End the windows that are ``WINDOW_SECONDS`` old, and return how many events they omitted."""
+    def expire(self, now: float) -> list[Event]:
+        """End the windows that are ``WINDOW_SECONDS`` old, and return an event for each window that omitted events."""
         expired = {key: window for key, window in self._windows.items() if now - window.began_at >= WINDOW_SECONDS}
         omissions = []
-        for (subject, name), window in expired.items():
-            del self._windows[subject, name]
+        for key, window in expired.items():
+            del self._windows[key]
             if window.omitted:
-                omissions.append(OmittedEvents(subject=subject, event_name=name, count=window.omitted))
+                omissions.append(_truncation(window))
         return omissions
 
 
-def _subject(event: LimitedEvent) -> AgentKey:
-    if isinstance(event, ClusterEvent):
-        return DEFAULT_CLUSTER, f"{event.name}/{event.region}"
-    if isinstance(event, AnyJobEvent | NodeEvent):
-        return DEFAULT_CLUSTER, f"{event.region.cluster}/{event.region.name}"
-    return event.agent
+def _truncation(window: _Window) -> Event:
+    about = window.first.about
+    if about.region:
+        name = f"{about.region.cluster}/{about.region.name}"
+        # Every line ``truncated`` says in the field ``agent`` whose limit was reached, even if that is a region.
+        about = Entity(about.category, name, (("agent", name),))
+    return Event(TRUNCATED, about, {"of": window.first.kind.name, "changes": str(window.omitted)})
 
 
 @dataclass(slots=True)
 class _Burst:
-    """Equal events of several agents within ``BURST_SECONDS``."""
+    """Equal events within ``BURST_SECONDS``."""
 
     began_at: float
-    admitted: int = 0
-    held: dict[AgentKey, AgentEvent] = field(default_factory=dict)
-    """The events that wait for the end of the burst, at most one for each agent."""
+    free_lines: int
+    """How many more events are logged one by one."""
+    held: dict[Hashable, Event] = field(default_factory=dict)
+    """The events that wait for the end of the burst, without exact repeats."""
+
+    def hold(self, event: Event) -> None:
+        self.held.setdefault((event.about, *event.details.items()), event)
 
 
 class BurstCombiner:
-    """Combines equal events of many agents.
+    """Combines equal events, which are events with the same kind, fields and region.
 
-    The first ``MAX_EQUAL_LINES`` events of a burst pass. The rest are held, and become one event when the burst ends.
-    If equal events keep coming, one combined event follows every ``BURST_SECONDS``.
+    The first ``MAX_EQUAL_LINES`` events of a burst pass, unless their category is always combined. The rest are held,
+    and become one event when the burst ends. If equal events keep coming, one event follows every ``BURST_SECONDS``.
     """
 
     def __init__(self) -> None:
@@ -109,21 +113,28 @@ class BurstCombiner:
         """Whether a burst has not ended yet, so that ``expire`` must be called again."""
         return bool(self._bursts)
 
-    def admit(self, event: LimitedEvent, now: float) -> bool:
-        """Return whether to log an event at once. If not, hold the event until its burst ends."""
-        if not isinstance(event, AgentEvent):
-            return True
-        key = tuple(common_fields(event).items())
-        if key not in self._bursts and len(self._bursts) >= MAX_BURSTS:
-            return True
-        burst = self._bursts.setdefault(key, _Burst(now))
-        if burst.admitted >= MAX_EQUAL_LINES:
-            burst.held.setdefault(event.agent, event)
+    def join(self, event: Event) -> bool:
+        """Hold an event if an equal event is held already, and return whether that is the case."""
+        burst = self._bursts.get(_burst_key(event))
+        if burst is None or not burst.held:
             return False
-        burst.admitted += 1
+        burst.hold(event)
         return True
 
-    def expire(self, now: float) -> list[AgentEvent | CombinedEvent]:
+    def admit(self, event: Event, now: float) -> bool:
+        """Return whether to log an event at once. If not, hold the event until its burst ends."""
+        key = _burst_key(event)
+        if key not in self._bursts and len(self._bursts) >= MAX_BURSTS:
+            return True
+        free_lines = 0 if event.about.category.is_always_combined else MAX_EQUAL_LINES
+        burst = self._bursts.setdefault(key, _Burst(now, free_lines))
+        if not burst.free_lines:
+            burst.hold(event)
+            return False
+        burst.free_lines -= 1
+        return True
+
+    def expire(self, now: float) -> list[Event]:
         """End the bursts that are ``BURST_SECONDS`` old, and return one event for each burst that held events."""
         expired = {key: burst for key, burst in self._bursts.items() if now - burst.began_at >= BURST_SECONDS}
         combined = []
@@ -131,37 +142,18 @@ class BurstCombiner:
             if burst.held:
                 combined.append(_combine(list(burst.held.values())))
                 # More equal events are likely to follow, so the next burst holds all of its events.
-                self._bursts[key] = _Burst(now, admitted=MAX_EQUAL_LINES)
+                self._bursts[key] = _Burst(now, free_lines=0)
             else:
                 del self._bursts[key]
         return combined
 
 
-def _combine(events: Sequence[AgentEvent]) -> AgentEvent | CombinedEvent:
+def _burst_key(event: Event) -> Hashable:
+    return event.kind, event.about.region, *event.fields.items()
+
+
+def _combine(events: Sequence[Event]) -> Event:
     if len(events) == 1:
         return events[0]
-    return CombinedEvent(events[0], tuple(event.agent for event in events))
-
-
-def combine_job_events(events: Iterable[JobEvent]) -> list[AnyJobEvent]:
-    """Keep the first ``MAX_EQUAL_LINES`` events of each kind in each region, and combine the rest into one event.
-
-    A read finds all changes of a region at once, so no event has to wait for the end of a burst.
-    """
-    by_kind: dict[tuple[RegionKey, JobChange], list[JobEvent]] = {}
-    passed: list[AnyJobEvent] = []
-    for event in events:
-        equal = by_kind.setdefault((event.region, event.change), [])
-        equal.append(event)
-        if len(equal) <= MAX_EQUAL_LINES:
-            passed.append(event)
-    held = [equal[MAX_EQUAL_LINES:] for equal in by_kind.values() if len(equal) > MAX_EQUAL_LINES]
-    return passed + [_combine_jobs(equal) for equal in held]
-
-
-def _combine_jobs(events: Sequence[JobEvent]) -> AnyJobEvent:
-    first = events[0]
-    if len(events) == 1:
-        return first
-    names = list(dict.fromkeys(str(event.job) for event in events))  # A job has an event for each scaled group.
-    return CombinedJobEvent(first.region, first.change, len(names), tuple(shorten(names)))
+    entities = dict.fromkeys(event.about for event in events)  # An entity can have events with different details.
+    return replace(events[0], combined=tuple(entities))

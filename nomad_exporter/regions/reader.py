@@ -10,11 +10,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.poller import Wire, has_hung, log_poll, poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock
+from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Source
@@ -49,7 +49,7 @@ class RegionReader:
     find_wire: Callable[[Agent], Wire | None]
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
     clock: Clock
-    on_changes: Callable[[Agent, Sequence[Change]], None]
+    on_changes: Callable[[Sequence[Event]], None]
     """Receives what an attempt has changed about a server, such as that its polls now fail."""
     without_blocking_polls: Callable[[], AbstractContextManager[object]] = nullcontext
     """Returns the context in which a read runs. The context lets polls of agents go on while a long list is decoded."""
@@ -144,7 +144,7 @@ class RegionReader:
     def _record_poll(self, agent: Agent, reading: Reading[Any]) -> None:
         changes = self.agents.record(agent, reading)
         if changes:
-            self.on_changes(agent, changes)
+            self.on_changes(changes)
 
 
 def _could_another_server_answer(reading: Reading[Any]) -> bool:

@@ -15,10 +15,9 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.differences import find_differences
-from nomad_exporter.changes.lines import line_fields
 from nomad_exporter.cli.check import reports
 from nomad_exporter.cli.check.result import format_json
+from nomad_exporter.conclusions.differences import find_differences
 from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
@@ -139,7 +138,7 @@ def log_changes(fleet: Fleet) -> None:
     known = FleetState()
     for now in (NOW, NOW + 60.0):
         before, known = known, next_state(known, fleet.snapshots, fleet.store.polled_clusters, now, THRESHOLDS)
-        [line_fields(event) for event in find_differences(before, known)]
+        [event.log_fields() for event in find_differences(before, known)]
 
 
 def reload(fleet: Fleet) -> None:

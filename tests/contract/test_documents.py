@@ -10,14 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from nomad_exporter.agents.events import Event
 from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.job_events import JobChange
-from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
-from nomad_exporter.changes.node_events import NodeChange
 from nomad_exporter.cli import entry
 from nomad_exporter.config.model import Config
 from nomad_exporter.metrics.family import Lifetime
@@ -39,6 +35,7 @@ from tests.support.queries import JOINS, QUERIES
 from tests.support.real_tools import require_tool
 from tools.catalogue import FAMILIES
 from tools.docs.generate import CHART, DOCS, PARTS, regenerate, served_runbooks
+from tools.public import declared
 
 ROOT = DOCS.parent
 DOCUMENTS = [ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY", "CHANGELOG")] + sorted(
@@ -258,8 +255,7 @@ def test_log_events_are_documented() -> None:
     table = TEXTS["docs/metrics.md"].partition("| `event` |")[2].partition("\n\n")[0]
     events = {event for row in table.splitlines() for event in re.findall(r"`(\w+[a-z])`", row.split("|")[1])}
 
-    verdict_events = {event for event, _ in VERDICT_EVENTS.values()}
-    logged = {*Event, *verdict_events, CLUSTER_EVENT, *JobChange, *NodeChange}
+    logged = set(declared.events())
     assert events | {f"member_{status}" for status in MEMBER_STATUSES} == logged
 
 

@@ -10,8 +10,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.job_differences import compare_jobs
-from nomad_exporter.changes.job_lines import job_fields
+from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.source import JOBS, JobOptions, read_jobs
 from nomad_exporter.metrics.compression import join
@@ -118,6 +117,6 @@ def test_mutated_responses_give_valid_pages_or_a_failure(seed):
         entry = store.record(REGION, Reading(JOBS, jobs, server.now, 0.0), ANY_SERVER)
         region = RegionJobs(REGION, entry.listing.judgement, 0.0)
         known, events = compare_jobs(known, [region])
-        assert all(job_fields(event) for event in events)
+        assert all(event.log_fields() for event in events)
         check_metrics(entry.rendered)
         check_pages(region)

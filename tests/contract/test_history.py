@@ -6,15 +6,15 @@ The cluster is simulated and the tests advance its clock, so the results do not 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from itertools import cycle
 
 import pytest
 
-from nomad_exporter.agents.events import Change
 from nomad_exporter.agents.poller import Poller, Wire
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.changes.events import Event
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.client.tls import Certificates
@@ -87,7 +87,7 @@ class Monitor:
         self.cluster = cluster
         self.agents = [Agent(name, Address("http", "127.0.0.1", 4646)) for name in cluster.world.agents]
         self.store: Store[Rendered] = Store(self.agents, render_agent)
-        self.changes: list[tuple[str, Change]] = []
+        self.changes: list[Event] = []
         wires = {agent: wire(cluster, agent.name) for agent in self.agents}
         self.poller = Poller(
             store=self.store,
@@ -96,14 +96,11 @@ class Monitor:
             clock=self.now,
             seconds=SECONDS,
             sources=enabled_sources(autopilot=False),
-            on_changes=self.record,
+            on_changes=self.changes.extend,
         )
 
     def now(self) -> Instant:
         return Instant(1_800_000_000.0 + self.cluster.world.now, self.cluster.world.now)
-
-    def record(self, agent: Agent, changes: Sequence[Change]) -> None:
-        self.changes += [(agent.name, change) for change in changes]
 
     def poll_for(self, seconds: float) -> None:
         """Poll all agents for this many simulated seconds."""
@@ -134,8 +131,8 @@ class Monitor:
 
     def events(self, name: str) -> list[str]:
         """Return the log events of an agent in their order; those of a member have the member's name."""
-        logged = [change for agent, change in self.changes if agent == name]
-        return [f"{change.event} {change.fields.get('member', '')}".strip() for change in logged]
+        logged = [change for change in self.changes if change.about.name == name]
+        return [f"{change.kind.name} {change.fields.get('member', '')}".strip() for change in logged]
 
 
 def lasting(names: list[str]) -> list[str]:

@@ -7,19 +7,20 @@ from itertools import chain, product
 
 import click
 
-from nomad_exporter.agents.events import Event
+from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
-from nomad_exporter.changes.job_events import JobChange
-from nomad_exporter.changes.lines import CLUSTER_EVENT, VERDICT_EVENTS
-from nomad_exporter.changes.node_events import NodeChange
+from nomad_exporter.changes.events import Kind
+from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
+from nomad_exporter.conclusions.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.jobs.events import JobChange
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
@@ -27,6 +28,7 @@ from nomad_exporter.jobs.report.entries import SelectionReason
 from nomad_exporter.jobs.report.survey import Aspect
 from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
 from nomad_exporter.metrics.families.transitions import CHANGES
+from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
@@ -103,7 +105,15 @@ def exit_codes() -> Iterator[str]:
 
 
 def events() -> Iterator[str]:
-    return chain(Event, (event for event, _ in VERDICT_EVENTS.values()), [CLUSTER_EVENT], JobChange, NodeChange)
+    kinds = [TRUNCATED, *VERDICT_KINDS.values()]
+    for table in (AgentChange, JobChange, NodeChange):
+        kinds += kinds_in(table)
+    return chain([CLUSTER_EVENT], (kind.name for kind in kinds))
+
+
+def kinds_in(table: type) -> list[Kind]:
+    """Return the kinds of events that are the attributes of a class."""
+    return [value for value in vars(table).values() if isinstance(value, Kind)]
 
 
 def metrics() -> Iterator[str]:

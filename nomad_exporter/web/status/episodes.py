@@ -1,7 +1,7 @@
 """Episodes: the events that have one cause, joined into one value.
 
 A restart of an agent, for example, causes a failed poll, several changed verdicts and a recovery. It is one episode.
-This module joins events by their types and values, never by their texts.
+This module joins events by their kinds and payloads, never by their texts.
 ``recent_changes.py`` puts the episodes into words.
 """
 
@@ -10,20 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from nomad_exporter.agents.events import Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.events import AgentChange, ChangedMember, FailedSource, NewLeader
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.events import (
-    ClusterEvent,
-    CombinedEvent,
-    DatedEvent,
-    FleetEvent,
-    OmittedEvents,
-    PollEvent,
-    VerdictEvent,
-)
-from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobEvent
-from nomad_exporter.changes.node_events import NodeEvent
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.changes.events import DatedEvent, Event
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.verdicts.cluster import ClusterStatus
@@ -37,19 +27,19 @@ RESTART_SECONDS = 60.0
 Only ``/v1/agent/self`` shows a restart, and it is polled less often than ``/v1/agent/health``.
 """
 
-_REDUNDANT_EVENTS = frozenset(
+_REDUNDANT_KINDS = frozenset(
     {
-        Event.POLL_RECOVERED,
-        Event.HEALTHY,
-        Event.UNHEALTHY,
-        Event.RAFT_STATE,
-        Event.TERM,
-        Event.LEADER_FOUND,
-        Event.LEADER_LOST,
-        Event.LEADER_BACK,
+        AgentChange.POLL_RECOVERED,
+        AgentChange.HEALTHY,
+        AgentChange.UNHEALTHY,
+        AgentChange.RAFT_STATE,
+        AgentChange.TERM,
+        AgentChange.LEADER_FOUND,
+        AgentChange.LEADER_LOST,
+        AgentChange.LEADER_BACK,
     }
 )
-"""The events that make no episode, because the verdict or the cluster status that follows says the same."""
+"""The kinds of events that make no episode, because the verdict or the cluster status that follows says the same."""
 
 _POLL_REASONS = frozenset({VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR})
 """The reasons of verdicts that only repeat a failed poll."""
@@ -116,8 +106,7 @@ class MemberChange:
     """A server that is not monitored has changed in gossip."""
 
     at: Instant
-    member: str
-    kind: Event
+    member: ChangedMember
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +114,9 @@ class StatusChange:
     """A cluster has a new status."""
 
     at: Instant
-    event: ClusterEvent
+    region: RegionKey
+    status: ClusterStatus
+    event: Event
     worse_since: Instant | None
     """When the previous status began, if that status was worse. None otherwise."""
 
@@ -135,7 +126,7 @@ class LoneEvent:
     """An event that is related to no other event."""
 
     at: Instant
-    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent | NodeEvent
+    event: Event
 
 
 Episode = Outage | Recovery | NotReady | ReadyAgain | Restart | LeaderChange | MemberChange | StatusChange | LoneEvent
@@ -158,51 +149,52 @@ class _EpisodeBuilder:
         self._outages: dict[AgentKey, Outage] = {}
         self._recoveries: dict[AgentKey, Recovery] = {}
         self._not_ready: dict[AgentKey, NotReady] = {}
-        self._statuses: dict[tuple[str, str], StatusChange] = {}
+        self._statuses: dict[RegionKey, StatusChange] = {}
         # Every server reports the same new leader and the same changed member. Only the first report counts.
         self._leaders: dict[str, str] = {}
-        self._members: dict[tuple[str, str], Event] = {}
+        self._members: dict[tuple[str, str], ChangedMember] = {}
 
-    def add(self, at: Instant, event: FleetEvent) -> None:
+    def add(self, at: Instant, event: Event) -> None:
         """Begin, change or end an episode."""
-        match event:
-            case PollEvent():
-                self._add_poll_event(at, event)
-            case VerdictEvent(agent, verdict):
-                self._add_verdict(at, agent, verdict)
-            case ClusterEvent():
-                self._change_status(at, event)
-            case CombinedEvent():
-                self._forget_ended_problems(event)
-                self.episodes.append(LoneEvent(at, event))
-            case OmittedEvents() | JobEvent() | CombinedJobEvent() | NodeEvent():
-                self.episodes.append(LoneEvent(at, event))
+        about = event.about
+        if event.combined:
+            self._forget_ended_problems(event)
+            self.episodes.append(LoneEvent(at, event))
+        elif about.agent:
+            self._add_about_agent(at, about.agent, event)
+        elif about.region and isinstance(event.payload, ClusterStatus):
+            self._change_status(at, about.region, event.payload, event)
+        else:
+            self.episodes.append(LoneEvent(at, event))
 
-    def _forget_ended_problems(self, event: CombinedEvent) -> None:
+    def _forget_ended_problems(self, event: Event) -> None:
         """If many agents have recovered at once, let the next problem of each agent begin a new episode."""
-        for agent in event.agents:
-            match event.first:
-                case PollEvent(change=Change(event=Event.AGENT_RECOVERED | Event.RESTARTED)):
+        agents = [entity.agent for entity in event.combined if entity.agent]
+        for agent in agents:
+            match event:
+                case Event(kind=AgentChange.AGENT_RECOVERED | AgentChange.RESTARTED):
                     self._outages.pop(agent, None)
-                case VerdictEvent(verdict=Verdict(question=Question.LIVE, ok=True)):
+                case Event(payload=Verdict(question=Question.LIVE, ok=True)):
                     self._outages.pop(agent, None)
-                case VerdictEvent(verdict=Verdict(question=Question.READY, ok=True)):
+                case Event(payload=Verdict(question=Question.READY, ok=True)):
                     self._not_ready.pop(agent, None)
 
-    def _add_poll_event(self, at: Instant, event: PollEvent) -> None:
-        match event.change:
-            case Change(payload=FailedSource(source, failure)):
+    def _add_about_agent(self, at: Instant, agent: AgentKey, event: Event) -> None:
+        match event:
+            case Event(payload=Verdict() as verdict):
+                self._add_verdict(at, agent, verdict)
+            case Event(payload=FailedSource(source, failure)):
                 is_total = failure.reason is FailureReason.REFUSED
-                self._begin_outage(Outage(at, event.agent, source, failure.detail, is_total))
-            case Change(event=Event.AGENT_RECOVERED):
-                self._end_outage(at, event.agent)
-            case Change(event=Event.RESTARTED):
-                self._restart(at, event.agent)
-            case Change(payload=NewLeader() as leader):
-                self._change_leader(at, event.agent, leader)
-            case Change(event=kind, payload=ChangedMember(member)):
-                self._change_member(at, event.agent, member, kind)
-            case Change(event=kind) if kind not in _REDUNDANT_EVENTS:
+                self._begin_outage(Outage(at, agent, source, failure.detail, is_total))
+            case Event(kind=AgentChange.AGENT_RECOVERED):
+                self._end_outage(at, agent)
+            case Event(kind=AgentChange.RESTARTED):
+                self._restart(at, agent)
+            case Event(payload=NewLeader() as leader):
+                self._change_leader(at, agent, leader)
+            case Event(payload=ChangedMember() as member):
+                self._change_member(at, agent, member)
+            case Event(kind=kind) if kind not in _REDUNDANT_KINDS:
                 self.episodes.append(LoneEvent(at, event))
 
     def _add_verdict(self, at: Instant, agent: AgentKey, verdict: Verdict) -> None:
@@ -269,22 +261,21 @@ class _EpisodeBuilder:
             self._leaders[cluster] = new_leader
             self.episodes.append(LeaderChange(at, cluster, old_leader, new_leader))
 
-    def _change_member(self, at: Instant, reporter: AgentKey, member: str, kind: Event) -> None:
-        if self._names.is_monitored(reporter, member):  # The server's own polls are better evidence than gossip.
+    def _change_member(self, at: Instant, reporter: AgentKey, member: ChangedMember) -> None:
+        if self._names.is_monitored(reporter, member.name):  # The server's own polls are better evidence than gossip.
             return
-        key = (self._names.cluster_of(reporter), member)
-        if self._members.get(key) is not kind:
-            self._members[key] = kind
-            self.episodes.append(MemberChange(at, member, kind))
+        key = (self._names.cluster_of(reporter), member.name)
+        if self._members.get(key) != member:
+            self._members[key] = member
+            self.episodes.append(MemberChange(at, member))
 
-    def _change_status(self, at: Instant, event: ClusterEvent) -> None:
-        key = (event.name, event.region)
-        previous = self._statuses.get(key)
+    def _change_status(self, at: Instant, region: RegionKey, status: ClusterStatus, event: Event) -> None:
+        previous = self._statuses.get(region)
         worse_since = None
-        if previous and _is_improvement(previous.event.status, event.status):
+        if previous and _is_improvement(previous.status, status):
             worse_since = previous.at
-        change = StatusChange(at, event, worse_since)
-        self._statuses[key] = change
+        change = StatusChange(at, region, status, event, worse_since)
+        self._statuses[region] = change
         self.episodes.append(change)
 
     def _replace(self, old: Episode, new: Episode) -> None:

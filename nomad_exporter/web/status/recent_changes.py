@@ -6,28 +6,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from nomad_exporter.agents.events import EVENTS, Event
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, shorten
-from nomad_exporter.changes.events import (
-    AgentEvent,
-    ClusterEvent,
-    CombinedEvent,
-    DatedEvent,
-    FleetEvent,
-    OmittedEvents,
-    PollEvent,
-    VerdictEvent,
-    is_about_jobs,
-)
-from nomad_exporter.changes.job_events import AnyJobEvent, CombinedJobEvent, JobDetail, JobEvent, Scaling
-from nomad_exporter.changes.lines import line_kind
-from nomad_exporter.changes.node_events import NodeEvent
+from nomad_exporter.changes.events import DatedEvent, Event
 from nomad_exporter.jobs.judge.texts import format_count
-from nomad_exporter.jobs.judge.verdict import JobVerdict
-from nomad_exporter.jobs.read.model import Deployment
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.web.status.episodes import (
     Episode,
     LeaderChange,
@@ -45,7 +28,7 @@ from nomad_exporter.web.status.names import Names, cluster_name
 from nomad_exporter.web.status.times import Moment, moment, span_text
 
 MAX_CHANGES = 12
-"""The maximum number of rows about agents, nodes and clusters. The table has as many rows about jobs in addition."""
+"""The maximum number of rows of rare events. Frequent events, such as those of jobs, get as many rows again."""
 
 MERGE_SECONDS = 5.0
 """The time within which episodes of several agents or jobs share one row if they read the same."""
@@ -85,9 +68,9 @@ def recent_changes(
     """Return the rows of the table, the newest first. If ``agents`` are given, use only the events of these agents."""
     if agents:
         events = [dated for dated in events if _is_about(dated.event, agents)]
-    of_agents = [dated for dated in events if not is_about_jobs(dated.event)]
-    of_jobs = [dated for dated in events if is_about_jobs(dated.event)]
-    rows = [*_newest_rows(of_jobs, names), *_newest_rows(of_agents, names)]
+    rare = [dated for dated in events if not dated.event.about.category.is_frequent]
+    frequent = [dated for dated in events if dated.event.about.category.is_frequent]
+    rows = [*_newest_rows(frequent, names), *_newest_rows(rare, names)]
     rows.sort(key=lambda row: row.at.monotonic)
     return [
         ChangeRow(moment(row.at, now), format_list(sorted(row.subjects)), row.message, row.details)
@@ -99,19 +82,9 @@ def _newest_rows(events: Iterable[DatedEvent], names: Names) -> list[_MergedRow]
     return _merge(build_episodes(events, names), names)[-MAX_CHANGES:]
 
 
-def _is_about(event: FleetEvent, agents: Collection[AgentKey]) -> bool:
+def _is_about(event: Event, agents: Collection[AgentKey]) -> bool:
     """Return whether an event is about at least one of the ``agents``."""
-    match event:
-        case PollEvent() | VerdictEvent():
-            return event.agent in agents
-        case OmittedEvents():
-            return event.subject in agents
-        case CombinedEvent():
-            return any(agent in agents for agent in event.agents)
-        case NodeEvent():
-            return any((event.region.cluster, name) in agents for name in event.names)
-        case ClusterEvent() | JobEvent() | CombinedJobEvent():
-            return False
+    return any(entity.agent in agents for entity in event.entities)
 
 
 def _merge(episodes: Iterable[Episode], names: Names) -> list[_MergedRow]:
@@ -147,11 +120,10 @@ def _describe(episode: Episode, names: Names) -> _Wording:
             return _Wording(names.agent_name(agent), "restarted")
         case LeaderChange():
             return _Wording(episode.cluster, f"leader changed from {episode.old_leader} to {episode.new_leader}")
-        case MemberChange():
-            what_happened = EVENTS[episode.kind].message.removeprefix("member ")
-            return _Wording(episode.member, f"{what_happened} in gossip")
-        case StatusChange(event=event):
-            return _Wording(cluster_name(event.name, event.region), _status_message(episode), _status_details(event))
+        case MemberChange(member=member):
+            return _Wording(member.name, f"{member.outcome} in gossip")
+        case StatusChange(region=region):
+            return _Wording(cluster_name(region.cluster, region.name), _status_message(episode), episode.event.summary)
         case LoneEvent():
             return _describe_event(episode.event, names)
 
@@ -166,65 +138,27 @@ def _recovery_message(recovery: Recovery) -> str:
 
 
 def _status_message(change: StatusChange) -> str:
-    message = line_kind(change.event).message
+    message = change.event.kind.message
     if change.worse_since is None:
         return message
     return f"{message} after {span_text(change.at.since(change.worse_since))}"
 
 
-def _status_details(event: ClusterEvent) -> str:
-    if event.conflict:
-        return f"servers {','.join(shorten(event.conflict.servers))}"
-    if event.voters:
-        return f"{event.voters.by_health[VoterHealth.HEALTHY]} of {event.voters.total} voters healthy"
-    return ""
-
-
-def _describe_event(
-    event: PollEvent | CombinedEvent | OmittedEvents | AnyJobEvent | NodeEvent, names: Names
-) -> _Wording:
-    match event:
-        case PollEvent():
-            return _Wording(names.agent_name(event.agent), _agent_message(event), _list_fields(event.change.fields))
-        case CombinedEvent():
-            subject = f"{len(event.agent_names)} agents"
-            return _Wording(subject, _agent_message(event.first), ", ".join(shorten(event.agent_names)))
-        case OmittedEvents():
-            details = f"of {event.event_name}, changes {event.count}"
-            return _Wording(names.agent_name(event.subject), line_kind(event).message, details)
-        case JobEvent():
-            subject = names.in_region(str(event.job), event.region)
-            return _Wording(subject, _job_message(event), _job_details(event.detail))
-        case CombinedJobEvent():
-            subject = names.in_region(format_count(event.count, "more job"), event.region)
-            return _Wording(subject, _job_message(event), ", ".join(event.names))
-        case NodeEvent():
-            subject = names.in_region(format_list(event.names), event.region)
-            return _Wording(subject, line_kind(event).message, event.driver)
-
-
-def _job_message(event: AnyJobEvent) -> str:
-    """Return what happened to a job, in words that can follow its name."""
-    return line_kind(event).message.removeprefix("job ")
-
-
-def _job_details(detail: JobDetail) -> str:
-    match detail:
-        case Scaling():
-            return f"group {detail.group} from {detail.old_count} to {detail.new_count}"
-        case Deployment():
-            return f"version {detail.version}"
-        case JobVerdict():
-            return detail.summary
-        case None:
-            return ""
-
-
-def _agent_message(event: AgentEvent) -> str:
-    """Return what happened to an agent, in words that can follow its name."""
-    if isinstance(event, PollEvent) and event.change.event is Event.AGENT_UP:
-        return "first answered"
-    return line_kind(event).message.removeprefix("agent ")
+def _describe_event(event: Event, names: Names) -> _Wording:
+    about = event.about
+    details = event.summary or _list_fields(event.fields)
+    if about.category.is_always_combined:
+        subject = format_list(event.names)
+    elif event.combined:
+        subject = format_count(len(event.combined), about.category.noun)
+        details = ", ".join(shorten(event.names))
+    elif about.agent:
+        subject = names.agent_name(about.agent)
+    else:
+        subject = about.name
+    if about.region:
+        subject = names.in_region(subject, about.region)
+    return _Wording(subject, event.kind.phrase or event.kind.message, details)
 
 
 def _list_fields(fields: Mapping[str, str]) -> str:

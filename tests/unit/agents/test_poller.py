@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Sequence
 from dataclasses import replace
 from functools import reduce
 from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
+from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
@@ -41,7 +41,7 @@ class Harness:
         clock = FakeClock()
         self.wire = FakeWire(replies, clock, takes)
         self.store: Store[None] = Store([configured], lambda *_: None)
-        self.changes: list[tuple[Agent, Change]] = []
+        self.changes: list[Event] = []
         self.follow_ups: list[str] = []
         self.poller = Poller(
             store=self.store,
@@ -50,13 +50,10 @@ class Harness:
             clock=clock,
             seconds=SECONDS,
             sources=enabled_sources(autopilot=autopilot),
-            on_changes=self.on_changes,
+            on_changes=self.changes.extend,
             on_return=lambda _: self.follow_ups.append("return"),
             on_membership_change=lambda _: self.follow_ups.append("membership"),
         )
-
-    def on_changes(self, agent: Agent, changes: Sequence[Change]) -> None:
-        self.changes += [(agent, change) for change in changes]
 
     @property
     def snapshot(self) -> Snapshot:
@@ -285,8 +282,8 @@ def test_change_is_reported_once_with_its_agent() -> None:
     poll_wanted(harness.poller, AGENT)
     harness.poller.poll(AGENT, HEALTH)
 
-    assert [(agent, change.event, change.fields["source"]) for agent, change in harness.changes] == [
-        (AGENT, Event.POLL_FAILED, "health")
+    assert [(change.about.agent, change.kind, change.fields["source"]) for change in harness.changes] == [
+        (AGENT.key, AgentChange.POLL_FAILED, "health")
     ]
 
 
@@ -339,7 +336,7 @@ def test_failed_request_for_the_name_is_no_failed_poll(reply: Reply | Failure) -
     assert outcomes == {COMPLETED}
     assert harness.wire.paths == [SELF.path, NODE_PATH, SELF.path]
     assert (harness.snapshot[SELF].polls, harness.snapshot[SELF].failures) == (2, 0)
-    assert [change.event for _, change in harness.changes] == [Event.AGENT_UP]
+    assert [change.kind for change in harness.changes] == [AgentChange.AGENT_UP]
 
 
 # Work that a poll makes urgent.

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from nomad_exporter.agents.events import Event
+from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.history import Transition
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
@@ -52,7 +52,7 @@ def test_new_store_renders_every_agent(store: Store[Rendered]) -> None:
 def test_record_returns_the_changes(store: Store[Rendered]) -> None:
     first, second = (store.record(AGENT, reading()) for _ in range(2))
 
-    assert [change.event for change in first] == [Event.POLL_FAILED]
+    assert [change.kind for change in first] == [AgentChange.POLL_FAILED]
     assert second == ()
 
 
@@ -98,7 +98,7 @@ def test_late_reading_of_a_source_that_is_not_kept_is_discarded(store: Store[Ren
     assert store.record(AGENT, late) == ()
     assert [entry.snapshot[AUTOPILOT].polls for entry in store.entries()] == [0, 0]
     store.keep([SELF, AUTOPILOT])
-    assert [change.event for change in store.record(AGENT, late)] == [Event.POLL_FAILED]
+    assert [change.kind for change in store.record(AGENT, late)] == [AgentChange.POLL_FAILED]
 
 
 def test_reading_keeps_the_order_of_agents(store: Store[Rendered]) -> None:

@@ -13,15 +13,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
-from nomad_exporter.agents.events import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.events import (
+    MEMBER_KINDS,
+    AgentChange,
+    ChangedMember,
+    FailedSource,
+    NewLeader,
+    poll_event,
+)
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
+from nomad_exporter.changes.events import Event
+from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from tests.support.answers import AGENT, GATEWAY, HEALTHY, REFUSED, START, health, self_answer
+from tools.public.declared import kinds_in
 
 TIMED_OUT = Failure(FailureReason.TIMEOUT, "no complete response within 4s")
 REJECTED = Failure(FailureReason.UNAUTHORIZED, "HTTP 403: token rejected")
@@ -32,12 +42,12 @@ def reading(source: Source[Any], outcome: Any) -> Reading[Any]:
     return Reading(source, outcome, START, 0.1)
 
 
-def last_changes(*readings: Reading[Any]) -> list[Change]:
+def last_changes(*readings: Reading[Any]) -> list[Event]:
     """Return the changes caused by the last of these readings."""
     return all_changes(*readings)[-1]
 
 
-def all_changes(*readings: Reading[Any]) -> list[list[Change]]:
+def all_changes(*readings: Reading[Any]) -> list[list[Event]]:
     """Return the changes caused by each reading."""
     snapshot, by_reading = Snapshot(AGENT), []
     for each in readings:
@@ -46,23 +56,23 @@ def all_changes(*readings: Reading[Any]) -> list[list[Change]]:
     return by_reading
 
 
-def failed(source: Source[Any], failure: Failure) -> Change:
+def failed(source: Source[Any], failure: Failure) -> Event:
     fields = {"source": source.name, "reason": failure.reason, "detail": failure.detail}
     fields["remedy"] = failure_remedy(failure)
-    return Change(Event.POLL_FAILED, fields, payload=FailedSource(source.name, failure))
+    return poll_event(AGENT, AgentChange.POLL_FAILED, fields, payload=FailedSource(source.name, failure))
 
 
 SELF_ANSWERED = reading(SELF, self_answer(Role.SERVER, version="2.0.5"))
 HEALTHY_READING = reading(HEALTH, health({Role.SERVER: HEALTHY}))
 UNHEALTHY_READING = reading(HEALTH, health({Role.SERVER: UNHEALTHY}))
 
-RECOVERED = Change(Event.AGENT_RECOVERED)
+RECOVERED = poll_event(AGENT, AgentChange.AGENT_RECOVERED)
 
 
 def test_first_answer_reports_roles_and_version() -> None:
     changes = last_changes(reading(SELF, self_answer(Role.SERVER, Role.CLIENT, version="2.0.5")))
 
-    assert changes == [Change(Event.AGENT_UP, {"roles": "client,server", "version": "2.0.5"})]
+    assert changes == [poll_event(AGENT, AgentChange.AGENT_UP, {"roles": "client,server", "version": "2.0.5"})]
 
 
 def test_first_failure_is_reported_with_its_reason() -> None:
@@ -123,7 +133,9 @@ def test_agent_recovers_when_no_poll_fails_any_more() -> None:
         HEALTHY_READING,
     ]
 
-    assert last_changes(*polls[:4]) == [Change(Event.POLL_RECOVERED, {"source": "self", "reason": "unauthorized"})]
+    assert last_changes(*polls[:4]) == [
+        poll_event(AGENT, AgentChange.POLL_RECOVERED, {"source": "self", "reason": "unauthorized"})
+    ]
     assert last_changes(*polls) == [RECOVERED]
 
 
@@ -143,27 +155,29 @@ def test_unhealthy_agent_is_reported_with_its_message() -> None:
     changes = last_changes(HEALTHY_READING, UNHEALTHY_READING)
 
     transition = (Transition.HEALTH_TRANSITIONS, ("server", "unhealthy"))
-    assert changes == [Change(Event.UNHEALTHY, {"role": "server", "detail": "no leader"}, transition)]
+    assert changes == [poll_event(AGENT, AgentChange.UNHEALTHY, {"role": "server", "detail": "no leader"}, transition)]
 
 
 def test_agent_unhealthy_at_first_is_reported_not_counted() -> None:
     (change,) = last_changes(UNHEALTHY_READING)
 
-    assert (change.event, change.transition) == (Event.UNHEALTHY, None)
+    assert (change.kind, change.transition) == (AgentChange.UNHEALTHY, None)
 
 
 def test_healthy_again_is_reported() -> None:
     transition = (Transition.HEALTH_TRANSITIONS, ("server", "healthy"))
 
-    assert last_changes(UNHEALTHY_READING, HEALTHY_READING) == [Change(Event.HEALTHY, {"role": "server"}, transition)]
+    assert last_changes(UNHEALTHY_READING, HEALTHY_READING) == [
+        poll_event(AGENT, AgentChange.HEALTHY, {"role": "server"}, transition)
+    ]
 
 
 def test_each_role_is_reported_separately() -> None:
     before = reading(HEALTH, health({Role.CLIENT: UNHEALTHY, Role.SERVER: HEALTHY}))
     after = reading(HEALTH, health({Role.CLIENT: HEALTHY, Role.SERVER: UNHEALTHY}))
-    changes = [(change.event, change.fields["role"]) for change in last_changes(before, after)]
+    changes = [(change.kind, change.fields["role"]) for change in last_changes(before, after)]
 
-    assert changes == [(Event.HEALTHY, "client"), (Event.UNHEALTHY, "server")]
+    assert changes == [(AgentChange.HEALTHY, "client"), (AgentChange.UNHEALTHY, "server")]
 
 
 def test_new_message_of_unhealthy_role_is_no_change() -> None:
@@ -181,13 +195,13 @@ def test_failed_poll_does_not_change_health() -> None:
 def test_health_before_a_failure_is_remembered() -> None:
     changes = last_changes(UNHEALTHY_READING, reading(HEALTH, REFUSED), HEALTHY_READING)
 
-    assert [change.event for change in changes] == [Event.AGENT_RECOVERED, Event.HEALTHY]
+    assert [change.kind for change in changes] == [AgentChange.AGENT_RECOVERED, AgentChange.HEALTHY]
 
 
 def test_first_answer_after_failures_is_no_recovery() -> None:
     changes = last_changes(reading(HEALTH, REFUSED), reading(SELF, REFUSED), HEALTHY_READING, SELF_ANSWERED)
 
-    assert [change.event for change in changes] == [Event.AGENT_UP]
+    assert [change.kind for change in changes] == [AgentChange.AGENT_UP]
 
 
 # Answers to self.
@@ -213,7 +227,7 @@ CHANGED, BACK, LOST, FOUND = "leader_changed", "leader_back", "leader_lost", "le
 def events(source: Source[Any], *outcomes: Any) -> list[str]:
     """Return the events of answers from one source, except for the first answer."""
     by_reading = all_changes(*(reading(source, outcome) for outcome in outcomes))
-    return [change.event for changes in by_reading[1:] for change in changes]
+    return [change.kind.name for changes in by_reading[1:] for change in changes]
 
 
 @pytest.mark.parametrize(
@@ -257,15 +271,19 @@ def test_leader_change_has_both_leaders_despite_a_loss() -> None:
     (change,) = last_changes(*(reading(SELF, answer) for answer in (A, NO_LEADER, B)))
     fields = {"from": "10.0.0.1:4647", "to": "10.0.0.2:4647"}
 
-    assert change == Change(
-        Event.LEADER_CHANGED, fields, (Transition.LEADER_CHANGES, ()), NewLeader(fields["from"], fields["to"])
+    assert change == poll_event(
+        AGENT,
+        AgentChange.LEADER_CHANGED,
+        fields,
+        (Transition.LEADER_CHANGES, ()),
+        NewLeader(fields["from"], fields["to"]),
     )
 
 
 def test_answer_after_failures_is_compared_with_last_answer() -> None:
     changes = last_changes(*(reading(SELF, outcome) for outcome in (A, TIMED_OUT, TIMED_OUT, B)))
 
-    assert [change.event for change in changes] == [Event.AGENT_RECOVERED, CHANGED]
+    assert [change.kind for change in changes] == [AgentChange.AGENT_RECOVERED, AgentChange.LEADER_CHANGED]
 
 
 def test_reading_that_began_earlier_changes_nothing() -> None:
@@ -305,13 +323,13 @@ def test_raft_state_change_has_both_states() -> None:
     (change,) = last_changes(reading(SELF, raft("Candidate")), reading(SELF, raft("Leader")))
     transition = (Transition.RAFT_STATE_TRANSITIONS, ("Candidate", "Leader"))
 
-    assert change == Change(Event.RAFT_STATE, {"from": "Candidate", "to": "Leader"}, transition)
+    assert change == poll_event(AGENT, AgentChange.RAFT_STATE, {"from": "Candidate", "to": "Leader"}, transition)
 
 
 def test_term_increase_has_both_terms() -> None:
     (change,) = last_changes(reading(SELF, raft("Follower", 2)), reading(SELF, raft("Follower", 9)))
 
-    assert change == Change(Event.TERM, {"from": "2", "to": "9"}, (Transition.RAFT_TERM_INCREASES, ()))
+    assert change == poll_event(AGENT, AgentChange.TERM, {"from": "2", "to": "9"}, (Transition.RAFT_TERM_INCREASES, ()))
 
 
 # Identity.
@@ -357,8 +375,10 @@ def test_several_agents_are_reported_with_their_ids() -> None:
     answers = (FIRST, SECOND, FIRST, *[FIRST] * RECOVERY_ANSWERS)
     changes = all_changes(*(reading(SELF, answer) for answer in answers))
 
-    assert changes[2] == [Change(Event.SEVERAL_AGENTS, {"ids": "id-2,id-1"})]
-    assert [change for by_reading in changes[3:] for change in by_reading] == [Change(Event.ONE_AGENT, {"id": "id-1"})]
+    assert changes[2] == [poll_event(AGENT, AgentChange.SEVERAL_AGENTS, {"ids": "id-2,id-1"})]
+    assert [change for by_reading in changes[3:] for change in by_reading] == [
+        poll_event(AGENT, AgentChange.ONE_AGENT, {"id": "id-1"})
+    ]
 
 
 def test_last_agent_is_compared_again_after_others_have_gone() -> None:
@@ -417,7 +437,7 @@ def answered(at: float, seconds: float = 0.0, **fields: Any) -> Reading[Any]:
 )
 def test_restart_is_one_event_with_all_proofs(readings: list[Reading[Any]], proofs: list[str]) -> None:
     changes = [change for changes in all_changes(*readings) for change in changes]
-    restarts = [change for change in changes if change.event is Event.RESTARTED]
+    restarts = [change for change in changes if change.kind is AgentChange.RESTARTED]
 
     assert [change.fields["proof"] for change in restarts] == proofs
     assert {change.transition for change in restarts} <= {(Transition.RESTARTS, ())}
@@ -482,7 +502,9 @@ def test_member_name_is_logged_but_is_no_label() -> None:
     fields = {"member": "s1", "from": "alive"}
 
     transition = (Transition.MEMBER_TRANSITIONS, ("alive", "failed"))
-    assert change == Change(Event.MEMBER_FAILED, fields, transition, ChangedMember(fields["member"]))
+    assert change == poll_event(
+        AGENT, AgentChange.MEMBER_FAILED, fields, transition, ChangedMember(fields["member"], "failed")
+    )
 
 
 def test_members_start_over_after_a_time_as_client() -> None:
@@ -553,19 +575,19 @@ def test_order_of_members_does_not_matter(before: list[Member], after: list[Memb
 
 # Log lines.
 
-
-def test_every_event_has_a_log_line() -> None:
-    assert EVENTS.keys() == {*Event}
+KINDS = {kind.name: kind for kind in (*kinds_in(AgentChange), TRUNCATED)}
 
 
 def test_every_member_status_has_an_event() -> None:
-    assert {f"member_{status}" for status in MEMBER_STATUSES} <= {*Event}
+    names = {status: kind.name for status, kind in MEMBER_KINDS.items()}
+
+    assert names == {status: f"member_{status}" for status in MEMBER_STATUSES}
 
 
 def test_only_faults_are_warnings() -> None:
-    levels = {event: line.level for event, line in EVENTS.items() if line.level != logging.INFO}
+    levels = {kind: kind.level for kind in KINDS.values() if kind.level != logging.INFO}
 
-    warnings = (Event.POLL_FAILED, Event.UNHEALTHY, Event.SEVERAL_AGENTS)
+    warnings = (AgentChange.POLL_FAILED, AgentChange.UNHEALTHY, AgentChange.SEVERAL_AGENTS)
     assert levels == dict.fromkeys(warnings, logging.WARNING)
 
 
@@ -584,4 +606,4 @@ def test_only_faults_are_warnings() -> None:
     ],
 )
 def test_event_has_its_message(event: str, message: str) -> None:
-    assert EVENTS[Event(event)].message == message
+    assert KINDS[event].message == message

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.agents.events import AgentChange, about_agent
 from nomad_exporter.base.text import name_agents
-from nomad_exporter.changes.events import AgentEvent, ClusterEvent, FleetEvent, PollEvent, VerdictEvent
+from nomad_exporter.changes.events import Event, Kind
 from nomad_exporter.changes.limits import (
     BURST_SECONDS,
     MAX_BURSTS,
@@ -21,7 +21,8 @@ from nomad_exporter.changes.limits import (
     BurstCombiner,
     RateLimiter,
 )
-from nomad_exporter.changes.lines import line_fields, line_kind
+from nomad_exporter.conclusions.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
@@ -30,25 +31,25 @@ NAMES = [f"c{number}" for number in range(1, 413)]
 FAILED_FIELDS = {"event": "poll_failed", "reason": "refused"}
 
 
-def polled(agent: str, kind: Event = Event.POLL_FAILED, reason: str = "refused") -> PollEvent:
-    return PollEvent(("default", agent), Change(kind, {"reason": reason}))
+def polled(agent: str, kind: Kind = AgentChange.POLL_FAILED, reason: str = "refused") -> Event:
+    return Event(kind, about_agent(("default", agent)), {"reason": reason})
 
 
-def not_ready(agent: str, message: str) -> VerdictEvent:
-    return VerdictEvent(("default", agent), Verdict(Question.READY, VerdictReason.NO_LEADER, message))
+def not_ready(agent: str, message: str) -> Event:
+    return verdict_event(("default", agent), Verdict(Question.READY, VerdictReason.NO_LEADER, message))
 
 
-def cluster_ok(name: str) -> ClusterEvent:
-    return ClusterEvent(name=name, region="global", status=ClusterStatus.OK)
+def cluster_ok(name: str) -> Event:
+    return Event(cluster_kind(None, ClusterStatus.OK), about_cluster(RegionKey(name, "global")))
 
 
-def add(combiner: BurstCombiner, events: Iterable[AgentEvent], now: float = 0.0) -> list[str]:
+def add(combiner: BurstCombiner, events: Iterable[Event], now: float = 0.0) -> list[str]:
     """Add the events and return the agents whose event is to be logged at once."""
-    return [line_fields(event)["agent"] for event in events if combiner.admit(event, now)]
+    return [event.log_fields()["agent"] for event in events if combiner.admit(event, now)]
 
 
 def ended(combiner: BurstCombiner, now: float) -> list[dict[str, str]]:
-    return [line_fields(event) for event in combiner.expire(now)]
+    return [event.log_fields() for event in combiner.expire(now)]
 
 
 def test_first_equal_lines_are_written_at_once() -> None:
@@ -61,8 +62,8 @@ def test_further_lines_become_one_with_their_number_and_names() -> None:
 
     assert ended(combiner, BURST_SECONDS - 0.1) == []
     (combined,) = combiner.expire(BURST_SECONDS)
-    assert line_kind(combined).message == "poll failed"
-    assert line_fields(combined) == {**FAILED_FIELDS, "agents": "407", "names": "c6,c7,c8,c9,c10,…"}
+    assert combined.kind.message == "poll failed"
+    assert combined.log_fields() == {**FAILED_FIELDS, "agents": "407", "names": "c6,c7,c8,c9,c10,…"}
 
 
 def test_single_further_line_is_written_unchanged() -> None:
@@ -88,9 +89,9 @@ def test_details_may_differ_in_equal_lines() -> None:
 
 
 @pytest.mark.parametrize(
-    "other", [polled("c9", kind=Event.POLL_RECOVERED), polled("c9", reason="timeout")], ids=["kind", "field"]
+    "other", [polled("c9", kind=AgentChange.POLL_RECOVERED), polled("c9", reason="timeout")], ids=["kind", "field"]
 )
-def test_different_lines_are_different_bursts(other: PollEvent) -> None:
+def test_different_lines_are_different_bursts(other: Event) -> None:
     combiner = BurstCombiner()
     add(combiner, map(polled, NAMES))
 
@@ -124,10 +125,21 @@ def test_few_lines_are_forgotten_after_the_second() -> None:
     assert add(combiner, map(polled, NAMES), now=BURST_SECONDS) == NAMES[:MAX_EQUAL_LINES]
 
 
-def test_line_about_no_agent_is_always_written() -> None:
+def test_lines_of_different_regions_are_not_combined() -> None:
     combiner = BurstCombiner()
 
-    assert all(combiner.admit(cluster_ok("east"), 0.0) for _ in range(100))
+    assert all(combiner.admit(cluster_ok(name), 0.0) for name in NAMES)
+
+
+def test_event_joins_only_a_line_that_already_waits() -> None:
+    combiner = BurstCombiner()
+    add(combiner, map(polled, NAMES[:MAX_EQUAL_LINES]))
+    assert not combiner.join(polled("c6"))
+
+    add(combiner, [polled("c6")])
+
+    assert combiner.join(polled("c7"))
+    assert ended(combiner, BURST_SECONDS) == [{**FAILED_FIELDS, "agents": "2", "names": "c6,c7"}]
 
 
 def test_number_of_bursts_is_limited() -> None:
@@ -157,8 +169,8 @@ def test_no_line_is_lost(steps: list[tuple[str, float]]) -> None:
     assert +counted == Counter(reason for reason, _ in steps)
 
 
-def count_agents(events: list[FleetEvent]) -> dict[str, int]:
-    return {fields["reason"]: int(fields.get("agents", 1)) for fields in map(line_fields, events)}
+def count_agents(events: list[Event]) -> dict[str, int]:
+    return {fields["reason"]: int(fields.get("agents", 1)) for fields in map(Event.log_fields, events)}
 
 
 @pytest.mark.parametrize(
@@ -172,13 +184,13 @@ def test_five_agents_are_named(names: str, text: str) -> None:
 # The rate limit.
 
 
-def admitted(limiter: RateLimiter, events: Iterable[PollEvent | ClusterEvent], now: float = 0.0) -> int:
+def admitted(limiter: RateLimiter, events: Iterable[Event], now: float = 0.0) -> int:
     return sum(limiter.admit(event, now) for event in events)
 
 
 def test_each_agent_and_kind_has_its_own_limit() -> None:
     limiter = RateLimiter()
-    events = [polled(agent, kind) for agent in ("s1", "s2") for kind in (Event.TERM, Event.RESTARTED)]
+    events = [polled(agent, kind) for agent in ("s1", "s2") for kind in (AgentChange.TERM, AgentChange.RESTARTED)]
 
     assert admitted(limiter, events * (MAX_LINES + 5)) == 4 * MAX_LINES
 
@@ -191,18 +203,28 @@ def test_each_cluster_has_its_own_limit() -> None:
 
 def test_omitted_lines_are_counted_at_the_end_of_the_minute() -> None:
     limiter = RateLimiter()
-    admitted(limiter, [polled("s1", Event.TERM)] * (MAX_LINES + 7))
+    admitted(limiter, [polled("s1", AgentChange.TERM)] * (MAX_LINES + 7))
 
     assert limiter.expire(WINDOW_SECONDS - 0.1) == []
-    assert [line_fields(event) for event in limiter.expire(WINDOW_SECONDS)] == [
+    assert [event.log_fields() for event in limiter.expire(WINDOW_SECONDS)] == [
         {"event": "truncated", "of": "term", "changes": "7", "agent": "s1"}
     ]
     assert limiter.expire(10 * WINDOW_SECONDS) == []
 
 
+def test_omitted_lines_of_a_region_are_about_no_agent() -> None:
+    limiter = RateLimiter()
+    admitted(limiter, [cluster_ok("east")] * (MAX_LINES + 7))
+
+    [omitted] = limiter.expire(WINDOW_SECONDS)
+
+    assert omitted.log_fields() == {"event": "truncated", "of": "cluster_state", "changes": "7", "agent": "east/global"}
+    assert omitted.about.agent is None
+
+
 def test_next_minute_has_lines_again() -> None:
     limiter = RateLimiter()
-    admitted(limiter, [polled("s1", Event.TERM)] * MAX_LINES)
+    admitted(limiter, [polled("s1", AgentChange.TERM)] * MAX_LINES)
     assert limiter.expire(WINDOW_SECONDS) == []
 
-    assert admitted(limiter, [polled("s1", Event.TERM)] * (MAX_LINES + 1), WINDOW_SECONDS) == MAX_LINES
+    assert admitted(limiter, [polled("s1", AgentChange.TERM)] * (MAX_LINES + 1), WINDOW_SECONDS) == MAX_LINES

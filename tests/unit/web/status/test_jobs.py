@@ -1,4 +1,4 @@
-"""Jobs on the status page: the rows, the counts, the headline and the recent changes."""
+"""Jobs on the status page: the rows, the counts and the headline."""
 
 from __future__ import annotations
 
@@ -9,11 +9,6 @@ from html import unescape
 import pytest
 from msgspec.structs import replace
 
-from nomad_exporter.agents.events import Change, Event
-from nomad_exporter.changes.events import DatedEvent, PollEvent
-from nomad_exporter.changes.job_differences import compare_jobs
-from nomad_exporter.changes.job_events import JobChange, JobEvent
-from nomad_exporter.changes.limits import combine_job_events
 from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
@@ -26,9 +21,7 @@ from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.job_regions import COUNTED_AS
 from nomad_exporter.web.status.jobs import MAX_ALL_JOBS, MAX_JOBS, build_jobs_overview
-from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.overview import Overview, Selection, build_overview
-from nomad_exporter.web.status.recent_changes import MAX_CHANGES, recent_changes
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import (
@@ -37,7 +30,6 @@ from tests.support.region_jobs import (
     deploying,
     gap,
     given_up,
-    key_of,
     periodic,
     read,
     service,
@@ -302,61 +294,3 @@ def test_title_and_icon_follow_the_jobs() -> None:
     assert "<title>✖ shop/payments is down</title>" in page
     assert "%23d03a2f" in page
     assert page.index("<caption>Jobs") < page.index(">Agents</h2>")
-
-
-# Recent changes.
-
-
-def changes_between(first: RegionJobs, second: RegionJobs) -> list[tuple[str, str, str]]:
-    known, _ = compare_jobs({}, [first])
-    _, events = compare_jobs(known, [second])
-    dated = [DatedEvent(NOW, event) for event in combine_job_events(events)]
-    return [(row.subject, row.message, row.details) for row in recent_changes(dated, (), Names([]), NOW)]
-
-
-def test_changes_of_jobs_in_words() -> None:
-    before = read(*(service(f"shop/{name}") for name in "abcd"))
-    after = read(
-        given_up("shop/a"), service("shop/b", 0, 0), service("shop/c", is_stopped=True), deploying(name="shop/d")
-    )
-
-    assert changes_between(before, after) == [
-        ("shop/d", "deployment started", "version 1"),
-        ("shop/c", "stopped", ""),
-        ("shop/b", "scaled", "group app from 2 to 0"),
-        ("shop/a", "down", f"0 of 2 running; {GIVEN_UP}"),
-    ]
-
-
-def test_many_stopped_jobs_take_two_rows() -> None:
-    names = [f"a/{number:02}" for number in range(100)]
-
-    rows = changes_between(read(*map(service, names)), read(*(service(name, is_stopped=True) for name in names)))
-
-    assert rows == [
-        ("95 more jobs", "stopped", "a/05, a/06, a/07, a/08, a/09, …"),
-        ("a/00, a/01, a/02, a/03, a/04", "stopped", ""),
-    ]
-
-
-def stop(name: str, second: float = 0.0, region: RegionKey = REGION) -> DatedEvent:
-    return DatedEvent(NOW + second, JobEvent(region, key_of(name), JobChange.STOPPED))
-
-
-def test_jobs_do_not_push_out_the_rows_of_agents() -> None:
-    restart = DatedEvent(NOW, PollEvent(("default", "s1"), Change(Event.RESTARTED)))
-    events = [restart, *(stop(f"a/{number}", 10.0 * number) for number in range(1, 100))]
-
-    rows = recent_changes(events, (), Names([]), NOW + 1000)
-
-    assert [len(rows), rows[0].subject, rows[-1].subject] == [MAX_CHANGES + 1, "a/99", "s1"]
-    assert [row.subject for row in recent_changes(events, {("default", "s1")}, Names([]), NOW + 1000)] == ["s1"]
-
-
-def test_change_names_its_region_only_if_there_are_several() -> None:
-    one_region = list(cluster(3).values())
-    two_regions = [*one_region, replace(cluster(4)["s4"], region=WEST.name)]
-    events = [stop("shop/web", region=WEST)]
-
-    assert recent_changes(events, (), Names(one_region), NOW)[0].subject == "shop/web"
-    assert recent_changes(events, (), Names(two_regions), NOW)[0].subject == "shop/web in default/west"

@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace as replace_reading
 
 from nomad_exporter import __version__
-from nomad_exporter.agents.events import Change, Event
+from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.events import DatedEvent, PollEvent
+from nomad_exporter.changes.events import DatedEvent
 from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret
@@ -62,7 +62,7 @@ def names_in(page: str) -> list[str]:
 
 
 def upgrade(name: str, version: str, seconds_ago: float = 0.0) -> DatedEvent:
-    return DatedEvent(NOW + -seconds_ago, PollEvent(agent(name).key, Change(Event.VERSION_CHANGED, {"to": version})))
+    return DatedEvent(NOW + -seconds_ago, poll_event(agent(name), AgentChange.VERSION_CHANGED, {"to": version}))
 
 
 def mixed() -> Store[Rendered]:
@@ -258,7 +258,7 @@ def test_texts_of_agents_are_escaped() -> None:
     store = Store((named,), render_agent)
     store.record(named, health(Health(plain=unhealthy, stale=unhealthy)))
     store.record(named, failed(SELF, FailureReason.DNS, MARKUP))
-    changes = [DatedEvent(NOW, PollEvent(named.key, Change(Event.VERSION_CHANGED, {"to": MARKUP})))]
+    changes = [DatedEvent(NOW, poll_event(named, AgentChange.VERSION_CHANGED, {"to": MARKUP}))]
 
     page = page_of(store, changes=changes)
 

@@ -6,64 +6,66 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
-from nomad_exporter.agents.events import EVENTS, Change, ChangedMember, Event, FailedSource, NewLeader
+from nomad_exporter.agents.events import AgentChange, ChangedMember, FailedSource, NewLeader, about_agent, poll_event
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.events import (
-    ClusterEvent,
-    CombinedEvent,
-    Conflict,
-    DatedEvent,
-    OmittedEvents,
-    PollEvent,
-    VerdictEvent,
-    Voters,
-)
-from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, BurstCombiner
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.changes.events import DatedEvent, Event, Kind
+from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
+from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.jobs.differences import compare_jobs
+from nomad_exporter.jobs.events import JobChange, about_job
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.verdicts.cluster import ClusterStatus
-from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.status.names import Names
-from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
+from nomad_exporter.web.status.recent_changes import MAX_CHANGES, ChangeRow, recent_changes
+from tests.support import fleets
 from tests.support.answers import agent
 from tests.support.pages import NOW, fleet, recorded
+from tests.support.region_jobs import REGION, deploying, given_up, key_of, read, service
+from tests.support.sentences import GIVEN_UP
 
 
 def polled(
-    second: float, kind: Event, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
+    second: float, kind: Kind, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
 ) -> DatedEvent:
     """Return the event of a poll. It has no log fields, so the episodes cannot depend on their texts."""
-    return DatedEvent(NOW + second, PollEvent(agent(name).key, Change(kind, payload=payload)))
+    return DatedEvent(NOW + second, poll_event(agent(name), kind, payload=payload))
 
 
 def poll_failed(second: float, source: str, reason: FailureReason) -> DatedEvent:
-    return polled(second, Event.POLL_FAILED, payload=FailedSource(source, Failure(reason, f"detail of {reason}")))
+    return polled(second, AgentChange.POLL_FAILED, payload=FailedSource(source, Failure(reason, f"detail of {reason}")))
 
 
 def leader_changed(second: float, reporter: str, old_address: str, new_address: str) -> DatedEvent:
-    return polled(second, Event.LEADER_CHANGED, reporter, NewLeader(old_address, new_address))
+    return polled(second, AgentChange.LEADER_CHANGED, reporter, NewLeader(old_address, new_address))
 
 
 def live(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
-    return DatedEvent(NOW + second, VerdictEvent(agent("s1").key, Verdict(Question.LIVE, reason, f"Live: {reason}.")))
+    return DatedEvent(NOW + second, verdict_event(agent("s1").key, Verdict(Question.LIVE, reason, f"Live: {reason}.")))
 
 
 def ready(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
-    return DatedEvent(NOW + second, VerdictEvent(agent("s1").key, Verdict(Question.READY, reason, f"Ready: {reason}.")))
+    return DatedEvent(
+        NOW + second, verdict_event(agent("s1").key, Verdict(Question.READY, reason, f"Ready: {reason}."))
+    )
 
 
-def cluster(second: float, status: ClusterStatus, **values) -> DatedEvent:
-    return DatedEvent(NOW + second, ClusterEvent(name="prod", region="east", status=status, **values))
+def cluster(second: float, status: ClusterStatus, summary: str = "") -> DatedEvent:
+    east = about_cluster(RegionKey("prod", "east"))
+    return DatedEvent(NOW + second, Event(cluster_kind(None, status), east, summary=summary, payload=status))
 
 
 def about(key: AgentKey, dated: DatedEvent) -> DatedEvent:
     """Return the same event about another agent."""
-    return DatedEvent(dated.at, replace(dated.event, agent=key))
+    return DatedEvent(dated.at, replace(dated.event, about=about_agent(key)))
 
 
 def combined_with_others(dated: DatedEvent) -> DatedEvent:
@@ -110,8 +112,8 @@ OUTAGE = (
     ready(1, VerdictReason.UNRESPONSIVE),
     live(3, VerdictReason.UNRESPONSIVE),
 )
-RESTARTED = polled(36, Event.RESTARTED)
-RECOVERED = polled(36, Event.AGENT_RECOVERED)
+RESTARTED = polled(36, AgentChange.RESTARTED)
+RECOVERED = polled(36, AgentChange.AGENT_RECOVERED)
 
 
 def test_agent_that_is_down_is_one_episode() -> None:
@@ -125,15 +127,21 @@ def test_restart_is_one_episode_with_its_duration(events: tuple[DatedEvent, ...]
 
 
 def test_agent_that_returns_without_a_restart_responds_again() -> None:
-    assert texts(*OUTAGE, live(90), polled(90, Event.AGENT_RECOVERED)) == ["s1 responds again, away for 1m"]
+    assert texts(*OUTAGE, live(90), polled(90, AgentChange.AGENT_RECOVERED)) == ["s1 responds again, away for 1m"]
 
 
 def test_later_restart_is_another_episode() -> None:
-    assert texts(*OUTAGE, live(10), polled(500, Event.RESTARTED)) == ["s1 responds again, away for 10s", "s1 restarted"]
+    assert texts(*OUTAGE, live(10), polled(500, AgentChange.RESTARTED)) == [
+        "s1 responds again, away for 10s",
+        "s1 restarted",
+    ]
 
 
 def test_outage_explains_only_one_restart() -> None:
-    assert texts(*OUTAGE, RESTARTED, polled(50, Event.RESTARTED)) == ["s1 restarted, away for 36s", "s1 restarted"]
+    assert texts(*OUTAGE, RESTARTED, polled(50, AgentChange.RESTARTED)) == [
+        "s1 restarted, away for 36s",
+        "s1 restarted",
+    ]
 
 
 def test_other_failure_names_the_source() -> None:
@@ -180,14 +188,16 @@ def test_server_that_is_not_monitored_has_its_name_in_gossip() -> None:
 
 
 def test_member_is_reported_once_and_only_if_it_is_not_monitored() -> None:
-    events = [polled(0, Event.MEMBER_FAILED, name, ChangedMember("s9.global")) for name in ("a1", "a2")]
-    monitored = polled(0, Event.MEMBER_FAILED, "a2", ChangedMember(server(1).name))
+    events = [polled(0, AgentChange.MEMBER_FAILED, name, ChangedMember("s9.global", "failed")) for name in ("a1", "a2")]
+    monitored = polled(0, AgentChange.MEMBER_FAILED, "a2", ChangedMember(server(1).name, "failed"))
 
     assert texts(*events, monitored) == ["s9.global failed in gossip"]
 
 
 def test_equal_episodes_of_several_agents_are_merged() -> None:
-    assert texts(polled(0, Event.AGENT_UP, "c1"), polled(0, Event.AGENT_UP, "c2")) == ["c1, c2 first answered"]
+    assert texts(polled(0, AgentChange.AGENT_UP, "c1"), polled(0, AgentChange.AGENT_UP, "c2")) == [
+        "c1, c2 first answered"
+    ]
 
 
 def test_cluster_has_the_duration_of_its_problem() -> None:
@@ -203,16 +213,15 @@ def test_cluster_that_becomes_worse_has_no_duration() -> None:
 
 
 def test_cluster_has_its_voters_or_its_conflicting_servers() -> None:
-    voters = Voters(3, {VoterHealth.HEALTHY: 2}, quorum_size=2)
-    impaired = cluster(0, ClusterStatus.NO_TOLERANCE, voters=voters)
-    conflicting = cluster(9, ClusterStatus.CONFLICTING, voters=voters, conflict=Conflict(("s1", "x1"), "Any."))
+    impaired = cluster(0, ClusterStatus.NO_TOLERANCE, "2 of 3 voters healthy")
+    conflicting = cluster(9, ClusterStatus.CONFLICTING, "servers s1,x1")
 
     assert details(impaired, conflicting) == ["2 of 3 voters healthy", "servers s1,x1"]
 
 
 def test_combined_event_has_the_number_of_agents() -> None:
-    agents = tuple(agent(f"c{number}").key for number in range(1, 41))
-    combined = DatedEvent(NOW, CombinedEvent(live(0, VerdictReason.UNRESPONSIVE).event, agents))
+    agents = tuple(about_agent(agent(f"c{number}").key) for number in range(1, 41))
+    combined = DatedEvent(NOW, replace(live(0, VerdictReason.UNRESPONSIVE).event, combined=agents))
 
     assert texts(combined) == ["40 agents not live"]
     assert details(combined) == ["c1, c2, c3, c4, c5, …"]
@@ -250,9 +259,9 @@ def test_problem_after_a_combined_recovery_is_another_episode(
 
 
 def test_omitted_events_are_counted() -> None:
-    omitted = DatedEvent(NOW, OmittedEvents(subject=agent("s1").key, event_name="term", count=7))
+    omitted = DatedEvent(NOW, poll_event(agent("s1"), TRUNCATED, {"of": "term", "changes": "7"}))
 
-    assert texts(omitted) == [f"s1 {EVENTS[Event.TRUNCATED].message}"]
+    assert texts(omitted) == [f"s1 {TRUNCATED.message}"]
     assert details(omitted) == ["of term, changes 7"]
 
 
@@ -320,9 +329,72 @@ def test_combined_recovery_does_not_end_the_outage_of_a_namesake() -> None:
 
 def test_page_of_an_agent_has_no_events_of_its_namesake() -> None:
     events = (
-        about(LAB_S1, polled(0, Event.RESTARTED)),
-        about(PROD_S1, polled(20, Event.RESTARTED)),
+        about(LAB_S1, polled(0, AgentChange.RESTARTED)),
+        about(PROD_S1, polled(20, AgentChange.RESTARTED)),
         combined_with_others(about(PROD_S1, live(40))),
     )
 
     assert namesake_texts(*events, agents=(LAB_S1,)) == ["lab/s1 restarted"]
+
+
+# Jobs.
+
+WEST = RegionKey("default", "west")
+
+
+def changes_between(first: RegionJobs, second: RegionJobs) -> list[tuple[str, str, str]]:
+    known, _ = compare_jobs({}, [first])
+    _, events = compare_jobs(known, [second])
+    log = ChangeLog(lambda: NOW)
+    log.add(events)
+    log.flush()
+    dated = log.recent_events()
+    return [(row.subject, row.message, row.details) for row in recent_changes(dated, (), Names([]), NOW)]
+
+
+def test_changes_of_jobs_in_words() -> None:
+    before = read(*(service(f"shop/{name}") for name in "abcd"))
+    after = read(
+        given_up("shop/a"), service("shop/b", 0, 0), service("shop/c", is_stopped=True), deploying(name="shop/d")
+    )
+
+    assert changes_between(before, after) == [
+        ("shop/d", "deployment started", "version 1"),
+        ("shop/c", "stopped", ""),
+        ("shop/b", "scaled", "group app from 2 to 0"),
+        ("shop/a", "down", f"0 of 2 running; {GIVEN_UP}"),
+    ]
+
+
+def test_many_stopped_jobs_take_two_rows() -> None:
+    names = [f"a/{number:02}" for number in range(100)]
+
+    rows = changes_between(read(*map(service, names)), read(*(service(name, is_stopped=True) for name in names)))
+
+    assert rows == [
+        ("95 jobs", "stopped", "a/05, a/06, a/07, a/08, a/09, …"),
+        ("a/00, a/01, a/02, a/03, a/04", "stopped", ""),
+    ]
+
+
+def stop(name: str, second: float = 0.0, region: RegionKey = REGION) -> DatedEvent:
+    return DatedEvent(NOW + second, Event(JobChange.STOPPED, about_job(region, key_of(name))))
+
+
+def test_jobs_do_not_push_out_the_rows_of_agents() -> None:
+    restart = DatedEvent(NOW, poll_event(agent("s1"), AgentChange.RESTARTED))
+    events = [restart, *(stop(f"a/{number}", 10.0 * number) for number in range(1, 100))]
+
+    rows = recent_changes(events, (), Names([]), NOW + 1000)
+
+    assert [len(rows), rows[0].subject, rows[-1].subject] == [MAX_CHANGES + 1, "a/99", "s1"]
+    assert [row.subject for row in recent_changes(events, {("default", "s1")}, Names([]), NOW + 1000)] == ["s1"]
+
+
+def test_change_names_its_region_only_if_there_are_several() -> None:
+    one_region = list(fleets.cluster(3).values())
+    two_regions = [*one_region, structs.replace(fleets.cluster(4)["s4"], region=WEST.name)]
+    events = [stop("shop/web", region=WEST)]
+
+    assert recent_changes(events, (), Names(one_region), NOW)[0].subject == "shop/web"
+    assert recent_changes(events, (), Names(two_regions), NOW)[0].subject == "shop/web in default/west"

@@ -1,15 +1,16 @@
 """The differences between two states of the fleet, as events: changed verdicts and changed statuses of clusters.
 
-What a single poll changed is found by ``agents/transitions.py``.
+What a single poll changed is found by ``agents/differences.py``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from nomad_exporter.changes.events import ClusterEvent, Conflict, VerdictEvent, Voters
+from nomad_exporter.changes.events import Event
+from nomad_exporter.conclusions.events import cluster_event, verdict_event
 from nomad_exporter.conclusions.fleet_state import FleetState, KnownAgents, KnownCluster, KnownClusters, known_about
-from nomad_exporter.verdicts.cluster import ClusterStatus, cluster_verdict
+from nomad_exporter.verdicts.cluster import ClusterStatus
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 
@@ -20,13 +21,13 @@ _QUIET_FIRST_STATUSES = (ClusterStatus.OK, ClusterStatus.UNKNOWN)
 """A first status among these is no event: the cluster has no problem, or there is no evidence yet."""
 
 
-def find_differences(before: FleetState, after: FleetState) -> Iterator[VerdictEvent | ClusterEvent]:
+def find_differences(before: FleetState, after: FleetState) -> Iterator[Event]:
     """Yield an event for each changed verdict, then for each changed status of a cluster."""
     yield from verdict_events(before.agents, after.agents)
     yield from cluster_events(before.clusters, after.clusters)
 
 
-def verdict_events(before: KnownAgents, after: KnownAgents) -> Iterator[VerdictEvent]:
+def verdict_events(before: KnownAgents, after: KnownAgents) -> Iterator[Event]:
     """Yield an event for each verdict whose reason changed. A first verdict counts only if it shows a problem."""
     for key, new in after.items():
         old = before.get(key)
@@ -35,7 +36,7 @@ def verdict_events(before: KnownAgents, after: KnownAgents) -> Iterator[VerdictE
         old_verdicts = known_about(new.agent, old).verdicts
         for question, verdict in new.verdicts.items():
             if _is_new_verdict(old_verdicts.get(question), verdict):
-                yield VerdictEvent(key, verdict)
+                yield verdict_event(key, verdict)
 
 
 def _is_new_verdict(old: Verdict | None, new: Verdict) -> bool:
@@ -44,35 +45,16 @@ def _is_new_verdict(old: Verdict | None, new: Verdict) -> bool:
     return new.reason is not old.reason
 
 
-def cluster_events(before: KnownClusters, after: KnownClusters) -> Iterator[ClusterEvent]:
+def cluster_events(before: KnownClusters, after: KnownClusters) -> Iterator[Event]:
     """Yield an event for each cluster whose status changed. A first status counts only if it shows a problem."""
     for key, new in after.items():
         old = before.get(key)
         if _is_new_status(old, new):
-            yield _cluster_event(old, new)
+            previous = old.status if old else None
+            yield cluster_event(previous, new.status, new.state)
 
 
 def _is_new_status(old: KnownCluster | None, new: KnownCluster) -> bool:
     if old is None:
         return new.status not in _QUIET_FIRST_STATUSES and not new.state.is_as_planned
     return new.status is not old.status
-
-
-def _cluster_event(old: KnownCluster | None, new: KnownCluster) -> ClusterEvent:
-    state = new.state
-    quorum = state.quorum
-    voters = None
-    if quorum:
-        voters = Voters(quorum.count.total, quorum.voters_by_health, quorum.count.quorum_size)
-    conflict = None
-    if new.status is ClusterStatus.CONFLICTING:
-        conflict = Conflict(state.agents, str(cluster_verdict(state).remedy))
-    return ClusterEvent(
-        name=state.name,
-        region=state.region,
-        status=new.status,
-        previous_status=old.status if old else None,
-        is_as_planned=state.is_as_planned,
-        voters=voters,
-        conflict=conflict,
-    )

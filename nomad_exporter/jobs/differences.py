@@ -9,14 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.changes.job_events import JobChange, JobDetail, JobEvent, Scaling
+from nomad_exporter.changes.events import Entity, Event, Kind
+from nomad_exporter.jobs.events import JobChange, about_job, condition_event, deployment_event, scaling_event
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.nomad.agent import RegionKey
 
-_PROBLEMS: Mapping[Condition, JobChange] = {
+_PROBLEMS: Mapping[Condition, Kind] = {
     Condition.DOWN: JobChange.DOWN,
     Condition.DEGRADED: JobChange.DEGRADED,
     Condition.FAULTY: JobChange.FAULTY,
@@ -25,7 +26,7 @@ _PROBLEMS: Mapping[Condition, JobChange] = {
 _NO_RECOVERY = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DISABLED, JobState.ENDED})
 """The states that end a problem without showing that the job works."""
 
-_DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, JobChange] = {
+_DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, Kind] = {
     DeploymentStatus.RUNNING: JobChange.DEPLOYMENT_STARTED,
     DeploymentStatus.AWAITING_PROMOTION: JobChange.DEPLOYMENT_AWAITS_PROMOTION,
     DeploymentStatus.WAITING_FOR_REGION: JobChange.DEPLOYMENT_AWAITS_REGION,
@@ -35,8 +36,6 @@ _DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, JobChange] = {
 }
 
 _UNSUCCESSFUL = frozenset({DeploymentStatus.FAILED, DeploymentStatus.ROLLED_BACK})
-
-_Changes = Iterator[tuple[JobChange, JobDetail]]
 
 
 class KnownJob(NamedTuple):
@@ -60,13 +59,13 @@ KnownRegions = Mapping[RegionKey, KnownRegion]
 """The regions whose jobs have been read."""
 
 
-def compare_jobs(before: KnownRegions, regions: Iterable[RegionJobs]) -> tuple[KnownRegions, list[JobEvent]]:
+def compare_jobs(before: KnownRegions, regions: Iterable[RegionJobs]) -> tuple[KnownRegions, list[Event]]:
     """Return what is known about the jobs of the ``regions``, and what has happened to these jobs since ``before``.
 
     The first read of a region, or of a namespace, has no events. A region at rest costs nothing for each job.
     """
     after = {}
-    events: list[JobEvent] = []
+    events: list[Event] = []
     for entry in regions:
         old = before.get(entry.region)
         if isinstance(entry.known, JudgedJobs):
@@ -104,19 +103,21 @@ def _is_settled(verdict: JobVerdict) -> bool:
     return not is_starting and verdict.condition is not Condition.UNKNOWN
 
 
-def _region_events(region: RegionKey, old: KnownRegion, new: KnownRegion) -> Iterator[JobEvent]:
+def _region_events(region: RegionKey, old: KnownRegion, new: KnownRegion) -> Iterator[Event]:
     # A namespace also appears or vanishes when the token's policy changes. Then nothing has happened to its jobs.
     namespaces = old.newest.jobs.namespaces.keys() & new.newest.jobs.namespaces.keys()
     for key, job in new.jobs.items():
         old_job = old.jobs.get(key)
         if job is old_job or key.namespace not in namespaces:
             continue
-        changes = _job_changes(old_job, job) if old_job else _new_job_changes(job)
-        for change, detail in changes:
-            yield JobEvent(region, key, change, detail)
+        about = about_job(region, key)
+        if old_job:
+            yield from _job_changes(about, old_job, job)
+        else:
+            yield from _new_job_changes(about, job)
     for key, job in old.jobs.items():
         if key not in new.jobs and key.namespace in namespaces and _is_lasting(job.newest.job):
-            yield JobEvent(region, key, JobChange.REMOVED)
+            yield Event(JobChange.REMOVED, about_job(region, key))
 
 
 def _is_lasting(job: Job) -> bool:
@@ -124,35 +125,37 @@ def _is_lasting(job: Job) -> bool:
     return not job.is_stopped and job.kind is not JobKind.BATCH
 
 
-def _new_job_changes(new: KnownJob) -> _Changes:
+def _new_job_changes(about: Entity, new: KnownJob) -> Iterator[Event]:
     if _is_lasting(new.newest.job):
-        yield JobChange.ADDED, None
+        yield Event(JobChange.ADDED, about)
     if new.complete:
-        yield from _deployment_changes(None, new.complete.deployment)
-    if new.settled and (problem := _problem(new.settled.verdict)):
-        yield problem, new.settled.verdict
+        yield from _deployment_changes(about, None, new.complete.deployment)
+    if new.settled:
+        problem = _problem(new.settled.verdict)
+        if problem:
+            yield condition_event(problem, about, new.settled.verdict)
 
 
-def _job_changes(old: KnownJob, new: KnownJob) -> _Changes:
+def _job_changes(about: Entity, old: KnownJob, new: KnownJob) -> Iterator[Event]:
     is_stopped = new.newest.job.is_stopped
     if is_stopped != old.newest.job.is_stopped:
-        yield (JobChange.STOPPED if is_stopped else JobChange.STARTED), None
+        yield Event(JobChange.STOPPED if is_stopped else JobChange.STARTED, about)
     if is_stopped:
         return
     if old.complete and new.complete:
-        yield from _scalings(old.complete, new.complete)
+        yield from _scalings(about, old.complete, new.complete)
         if old.complete.has_details and new.complete.has_details:
-            yield from _deployment_changes(_current_deployment(old.complete), new.complete.deployment)
+            yield from _deployment_changes(about, _current_deployment(old.complete), new.complete.deployment)
     if new.settled and new.settled is not old.settled:
-        yield from _condition_changes(old, new.settled)
+        yield from _condition_changes(about, old, new.settled)
 
 
-def _scalings(old: Job, new: Job) -> _Changes:
+def _scalings(about: Entity, old: Job, new: Job) -> Iterator[Event]:
     old_counts = {group.name: group.wanted for group in old.groups}
     for group in new.groups:
         old_count = old_counts.get(group.name)
         if old_count is not None and group.wanted is not None and group.wanted != old_count:
-            yield JobChange.SCALED, Scaling(group.name, old_count, group.wanted)
+            yield scaling_event(about, group.name, old_count, group.wanted)
 
 
 def _current_deployment(job: Job) -> Deployment | None:
@@ -160,23 +163,24 @@ def _current_deployment(job: Job) -> Deployment | None:
     return None if job.is_stopped else job.deployment
 
 
-def _deployment_changes(old: Deployment | None, new: Deployment | None) -> _Changes:
+def _deployment_changes(about: Entity, old: Deployment | None, new: Deployment | None) -> Iterator[Event]:
     if new is None:
         if old and old.status not in _UNSUCCESSFUL:
-            yield JobChange.DEPLOYMENT_ENDED, old
+            yield deployment_event(JobChange.DEPLOYMENT_ENDED, about, old)
     elif old is None or old.version != new.version:
-        yield _DEPLOYMENT_CHANGES[new.status], new
+        yield deployment_event(_DEPLOYMENT_CHANGES[new.status], about, new)
     elif new.status is not old.status:
         is_running = new.status is DeploymentStatus.RUNNING
-        yield (JobChange.DEPLOYMENT_CONTINUES if is_running else _DEPLOYMENT_CHANGES[new.status]), new
+        kind = JobChange.DEPLOYMENT_CONTINUES if is_running else _DEPLOYMENT_CHANGES[new.status]
+        yield deployment_event(kind, about, new)
 
 
-def _condition_changes(old: KnownJob, new: JudgedJob) -> _Changes:
+def _condition_changes(about: Entity, old: KnownJob, new: JudgedJob) -> Iterator[Event]:
     problem = _problem(new.verdict)
     if old.settled is None:
         # A job that was unread may have had its problem for long. A job that was starting has just got it.
         if problem and old.newest.verdict.condition is not Condition.UNKNOWN:
-            yield problem, new.verdict
+            yield condition_event(problem, about, new.verdict)
         return
     old_problem = _problem(old.settled.verdict)
     if problem is old_problem:
@@ -186,13 +190,13 @@ def _condition_changes(old: KnownJob, new: JudgedJob) -> _Changes:
     if not has_same_evidence and JobChange.DOWN not in (problem, old_problem):
         return
     if problem:
-        yield problem, new.verdict
+        yield condition_event(problem, about, new.verdict)
     elif new.verdict.ok and new.verdict.state not in _NO_RECOVERY:
-        yield JobChange.RECOVERED, new.verdict
+        yield condition_event(JobChange.RECOVERED, about, new.verdict)
 
 
-def _problem(verdict: JobVerdict) -> JobChange | None:
-    """Return the change with which the problem in a verdict begins, or None if there is no problem to report."""
+def _problem(verdict: JobVerdict) -> Kind | None:
+    """Return the kind of event with which the problem in a verdict begins, or None if there is no problem to report."""
     if verdict.state is JobState.DEPLOYMENT_FAILED and verdict.condition is Condition.FAULTY:
         return None  # All allocations run, and the deployment has an event of its own.
     return _PROBLEMS.get(verdict.condition)

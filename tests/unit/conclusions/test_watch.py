@@ -1,4 +1,4 @@
-"""The log of changes: lines of readings and of verdicts, from several threads."""
+"""The watch and its log: lines of readings and of verdicts, from several threads."""
 
 from __future__ import annotations
 
@@ -9,50 +9,39 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.agents.events import EVENTS, Change, Event
-from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
-from nomad_exporter.changes.log import ChangeLog
-from nomad_exporter.conclusions.fleet_state import FleetState, next_state
+from nomad_exporter.agents.events import AgentChange, poll_event
+from nomad_exporter.changes.events import Event
+from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, MAX_LINES, TRUNCATED, WINDOW_SECONDS
+from nomad_exporter.conclusions.watch import Watch
+from nomad_exporter.nomad.agent import Agent
 from tests.support.answers import AGENT
-from tests.support.fleets import AT, THRESHOLDS, client, cluster, dead
+from tests.support.fleets import client, cluster, dead
 from tests.support.schedules import Calls, recorded_log
 from tests.support.waiting import PATIENCE
+from tests.support.watches import Watched
 
-FAILED = Change(Event.POLL_FAILED, {"source": "health", "reason": "refused"})
 AGENTS = [replace(AGENT, name=f"c{number}") for number in range(1, 413)]
 
 
-class Fleet:
-    """Agents, and an instant that the test sets."""
-
-    def __init__(self) -> None:
-        self.snapshots: list[Snapshot] = []
-        self.now = AT
-
-    def clock(self) -> Instant:
-        return self.now
-
-    def update(self, known: FleetState, now: Instant) -> FleetState:
-        return next_state(known, self.snapshots, {"default"}, now, THRESHOLDS)
+def failed(agent: Agent) -> Event:
+    return poll_event(agent, AgentChange.POLL_FAILED, {"source": "health", "reason": "refused"})
 
 
 @pytest.fixture
 def records() -> Iterator[list[logging.LogRecord]]:
-    """Yield the records that the module logs."""
+    """Yield the records that the change log writes."""
     with recorded_log("nomad_exporter.changes.log") as records:
         yield records
 
 
 @pytest.fixture
-def fleet() -> Fleet:
-    return Fleet()
+def fleet() -> Watched:
+    return Watched()
 
 
 @pytest.fixture
-def log(fleet: Fleet) -> ChangeLog:
-    return ChangeLog(fleet.clock, fleet.update)
+def watch(fleet: Watched) -> Watch:
+    return fleet.watch
 
 
 def fields(record: logging.LogRecord) -> dict[str, str]:
@@ -63,10 +52,8 @@ def messages(records: list[logging.LogRecord]) -> list[str]:
     return [record.getMessage() for record in records]
 
 
-def test_change_is_one_log_line_with_event_first_and_agent_last(
-    log: ChangeLog, records: list[logging.LogRecord]
-) -> None:
-    log.log_changes(AGENT, [Change(Event.UNHEALTHY, {"role": "server", "detail": "no leader"})])
+def test_change_is_one_log_line_with_event_first_and_agent_last(watch: Watch, records: list[logging.LogRecord]) -> None:
+    watch.log_changes([poll_event(AGENT, AgentChange.UNHEALTHY, {"role": "server", "detail": "no leader"})])
 
     (record,) = records
     assert (record.levelname, record.getMessage()) == ("WARNING", "agent unhealthy")
@@ -78,17 +65,19 @@ def test_change_is_one_log_line_with_event_first_and_agent_last(
     ]
 
 
-def test_log_lines_about_an_agent_are_limited(log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord]) -> None:
+def test_log_lines_about_an_agent_are_limited(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     for second in range(5):
-        members = [Change(Event.MEMBER_APPEARED, {"member": f"{second}-{number}"}) for number in range(1000)]
-        log.log_changes(AGENT, members)
+        members = [
+            poll_event(AGENT, AgentChange.MEMBER_APPEARED, {"member": f"{second}-{number}"}) for number in range(1000)
+        ]
+        watch.log_changes(members)
         fleet.now += 1.0
     assert messages(records) == ["member appeared"] * MAX_LINES
 
     fleet.now += WINDOW_SECONDS
-    log.check()
+    watch.check()
 
-    assert messages(records)[MAX_LINES:] == [EVENTS[Event.TRUNCATED].message]
+    assert messages(records)[MAX_LINES:] == [TRUNCATED.message]
     assert fields(records[-1]) == {
         "event": "truncated",
         "of": "member_appeared",
@@ -97,12 +86,12 @@ def test_log_lines_about_an_agent_are_limited(log: ChangeLog, fleet: Fleet, reco
     }
 
 
-def test_equal_lines_of_many_agents_become_one(log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord]) -> None:
+def test_equal_lines_of_many_agents_become_one(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     for each in AGENTS:
-        log.log_changes(each, [FAILED])
+        watch.log_changes([failed(each)])
     assert [fields(record)["agent"] for record in records] == [each.name for each in AGENTS[:MAX_EQUAL_LINES]]
     fleet.now += BURST_SECONDS
-    log.check()
+    watch.check()
 
     assert records[-1].getMessage() == "poll failed"
     assert fields(records[-1]) == {
@@ -114,63 +103,65 @@ def test_equal_lines_of_many_agents_become_one(log: ChangeLog, fleet: Fleet, rec
     }
 
 
-def test_changed_verdict_is_logged(log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord]) -> None:
+def test_changed_verdict_is_logged(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     for snapshot in (client(), dead(client()), dead(client()), client()):
         fleet.snapshots = [snapshot]
-        log.check()
+        watch.check()
 
     assert messages(records) == ["agent not ready", "agent ready"]
 
 
-def test_changed_cluster_is_logged(log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord]) -> None:
+def test_changed_cluster_is_logged(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     servers = list(cluster(3).values())
     for snapshots in (servers, [servers[0], *map(dead, servers[1:])]):
         fleet.snapshots = snapshots
-        log.check()
+        watch.check()
 
     assert messages(records) == ["agent not ready", "agent not ready", "quorum lost"]
     assert fields(records[-1])["voters"] == "3"
 
 
 def test_equal_verdicts_of_many_agents_become_one(
-    log: ChangeLog, fleet: Fleet, records: list[logging.LogRecord]
+    watch: Watch, fleet: Watched, records: list[logging.LogRecord]
 ) -> None:
     fleet.snapshots = [dead(client(each.name)) for each in AGENTS]
-    log.check()
+    watch.check()
     fleet.now += BURST_SECONDS
-    log.check()
+    watch.check()
 
     assert messages(records) == ["agent not ready"] * (MAX_EQUAL_LINES + 1)
     assert fields(records[-1])["agents"] == "407"
 
 
-def test_lines_that_wait_are_written_at_the_stop(log: ChangeLog, records: list[logging.LogRecord]) -> None:
+def test_lines_that_wait_are_written_at_the_stop(
+    watch: Watch, fleet: Watched, records: list[logging.LogRecord]
+) -> None:
     for each in AGENTS:
-        log.log_changes(each, [FAILED])
-    log.flush()
+        watch.log_changes([failed(each)])
+    fleet.log.flush()
 
     assert fields(records[-1])["agents"] == "407"
 
 
-def test_flushed_events_have_the_time_of_the_flush(log: ChangeLog, fleet: Fleet) -> None:
+def test_flushed_events_have_the_time_of_the_flush(watch: Watch, fleet: Watched) -> None:
     for agent in AGENTS:
-        log.log_changes(agent, [FAILED])
-    log.flush()
+        watch.log_changes([failed(agent)])
+    fleet.log.flush()
 
-    assert log.recent_events()[-1].at == fleet.now
+    assert fleet.log.recent_events()[-1].at == fleet.now
 
 
-def test_no_line_of_several_threads_is_lost(log: ChangeLog, records: list[logging.LogRecord]) -> None:
+def test_no_line_of_several_threads_is_lost(watch: Watch, fleet: Watched, records: list[logging.LogRecord]) -> None:
     def log_some(first: int) -> None:
         for each in AGENTS[first::4]:
-            log.log_changes(each, [FAILED])
+            watch.log_changes([failed(each)])
 
     threads = [threading.Thread(target=log_some, args=(first,)) for first in range(4)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join(PATIENCE)
-    log.flush()
+    fleet.log.flush()
 
     assert sum(int(fields(record).get("agents", 1)) for record in records) == len(AGENTS)
 
@@ -188,16 +179,16 @@ class BlockedHandler(logging.Handler):
             self.unblock.wait(PATIENCE)
 
 
-def test_blocked_log_blocks_no_other_thread(log: ChangeLog, fleet: Fleet) -> None:
+def test_blocked_log_blocks_no_other_thread(watch: Watch, fleet: Watched) -> None:
     handler, logger = BlockedHandler(), logging.getLogger("nomad_exporter.changes.log")
-    thread = threading.Thread(target=log.log_changes, args=(AGENT, [FAILED]))
+    thread = threading.Thread(target=watch.log_changes, args=([failed(AGENT)],))
     with recorded_log(logger.name) as records:
         logger.addHandler(handler)
         try:
             thread.start()
             assert handler.blocked.wait(PATIENCE)
-            log.log_changes(AGENTS[0], [FAILED])
-            log.check()
+            watch.log_changes([failed(AGENTS[0])])
+            watch.check()
         finally:
             handler.unblock.set()
             thread.join(PATIENCE)
@@ -206,17 +197,18 @@ def test_blocked_log_blocks_no_other_thread(log: ChangeLog, fleet: Fleet) -> Non
     assert len(records) == 2
 
 
-def test_checks_are_requested_until_no_line_waits(fleet):
+def test_checks_are_requested_until_no_line_waits() -> None:
     requests = Calls()
-    log = ChangeLog(fleet.clock, fleet.update, requests)
+    fleet = Watched(requests)
+    watch = fleet.watch
     for each in AGENTS:
-        log.log_changes(each, [FAILED])
+        watch.log_changes([failed(each)])
     assert requests.number == 1
 
-    log.check()  # Too early for the lines that wait.
+    watch.check()  # Too early for the lines that wait.
     assert requests.number == 2
 
     for _ in range(5):
         fleet.now += BURST_SECONDS
-        log.check()
+        watch.check()
     assert requests.number == 3

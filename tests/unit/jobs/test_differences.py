@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.changes.job_differences import KnownRegions, compare_jobs
-from nomad_exporter.changes.job_events import JobEvent, Scaling
+from nomad_exporter.changes.events import Event
+from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, Outcome
 from nomad_exporter.nomad.agent import RegionKey
@@ -32,7 +32,7 @@ BAD_RUN = periodic(last_failure=NOW.wall - 120)
 OTHER = service("shop/other")
 
 
-def events_of(*reads: RegionJobs) -> list[JobEvent]:
+def events_of(*reads: RegionJobs) -> list[Event]:
     known: KnownRegions = {}
     events = []
     for each in reads:
@@ -42,7 +42,7 @@ def events_of(*reads: RegionJobs) -> list[JobEvent]:
 
 
 def changes_of(*reads: RegionJobs) -> list[str]:
-    return [event.change for event in events_of(*reads)]
+    return [event.kind.name for event in events_of(*reads)]
 
 
 def story(*versions: Job | None) -> list[str]:
@@ -152,7 +152,7 @@ def test_scaling_names_the_group_and_ignores_new_groups() -> None:
 
     [event] = events_of(read(RUNS), read(service(groups=groups)))
 
-    assert event.detail == Scaling("app", 2, 5)
+    assert event.details == {"task_group": "app", "from": "2", "to": "5"}
 
 
 def test_regions_are_compared_separately_and_forgotten_when_they_are_gone() -> None:
@@ -161,7 +161,7 @@ def test_regions_are_compared_separately_and_forgotten_when_they_are_gone() -> N
 
     known, events = compare_jobs(known, [read(RUNS, region=west)])
 
-    assert [(event.region, event.change) for event in events] == [(west, "job_recovered")]
+    assert [(event.about.region, event.kind.name) for event in events] == [(west, "job_recovered")]
     assert list(known) == [west]
 
 

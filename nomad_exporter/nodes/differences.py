@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Container, Iterator, Mapping
 
-from nomad_exporter.changes.node_events import NodeChange, NodeEvent
+from nomad_exporter.changes.events import Event, Kind
+from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
@@ -13,23 +13,23 @@ from nomad_exporter.nomad.agent import RegionKey
 KnownNodes = Mapping[RegionKey, JudgedNodes]
 """The newest judged nodes of each region."""
 
-_ABSENCES: Mapping[NodeCondition, NodeChange] = {
+_ABSENCES: Mapping[NodeCondition, Kind] = {
     NodeCondition.LOST: NodeChange.LOST,
     NodeCondition.DISCONNECTED: NodeChange.DISCONNECTED,
     NodeCondition.REPLACED: NodeChange.REPLACED,
 }
-"""The change with which a node enters each condition that is logged."""
+"""The kind of event with which a node enters each condition that is logged."""
 
 
 def compare_nodes(
     before: KnownNodes, fresh: KnownNodes, regions: Container[tuple[str, str]]
-) -> tuple[KnownNodes, list[NodeEvent]]:
+) -> tuple[KnownNodes, list[Event]]:
     """Return what is known about the nodes of the monitored ``regions``, and what has happened since ``before``.
 
     The first read of a region has no events. A region without ``fresh`` nodes keeps its old nodes, so that its next
     read shows what has changed in the meantime. A region at rest costs nothing for each node.
     """
-    events = []
+    events: list[Event] = []
     for region, new in fresh.items():
         old = before.get(region)
         if old and new is not old:
@@ -38,27 +38,24 @@ def compare_nodes(
     return {**kept, **fresh}, events
 
 
-def _region_events(region: RegionKey, old: JudgedNodes, new: JudgedNodes) -> list[NodeEvent]:
-    """Return one event for all nodes with the same change, so that a lost datacenter takes one line."""
-    names: dict[tuple[NodeChange, str], list[str]] = defaultdict(list)
+def _region_events(region: RegionKey, old: JudgedNodes, new: JudgedNodes) -> Iterator[Event]:
     old_by_id = {judged.node.id: judged for judged in old.nodes}
     for judged in new.nodes:
         previous = old_by_id.get(judged.node.id)
         if judged is previous:
             continue
-        change = _condition_change(previous.condition if previous else None, judged.condition)
-        if change:
-            names[change, ""].append(judged.node.name)
-        for driver_change in _driver_changes(previous, judged):
-            names[driver_change].append(judged.node.name)
+        kind = _condition_change(previous.condition if previous else None, judged.condition)
+        if kind:
+            yield node_event(kind, region, judged.node.name)
+        for kind, driver in _driver_changes(previous, judged):
+            yield node_event(kind, region, judged.node.name, driver)
     # A dead node leaves the judged nodes if its successor has the same name.
     for judged in old.with_condition(*MISSING):
         if judged.node.id in new.answer.successors:
-            names[NodeChange.REPLACED, ""].append(judged.node.name)
-    return [NodeEvent(region, change, tuple(changed), driver) for (change, driver), changed in names.items()]
+            yield node_event(NodeChange.REPLACED, region, judged.node.name)
 
 
-def _condition_change(old: NodeCondition | None, new: NodeCondition) -> NodeChange | None:
+def _condition_change(old: NodeCondition | None, new: NodeCondition) -> Kind | None:
     if new is old:
         return None
     if old in _ABSENCES and new not in GONE and new is not NodeCondition.UNKNOWN:
@@ -66,7 +63,7 @@ def _condition_change(old: NodeCondition | None, new: NodeCondition) -> NodeChan
     return _ABSENCES.get(new)
 
 
-def _driver_changes(old: JudgedNode | None, new: JudgedNode) -> Iterator[tuple[NodeChange, str]]:
+def _driver_changes(old: JudgedNode | None, new: JudgedNode) -> Iterator[tuple[Kind, str]]:
     """Yield each driver whose health has changed. A driver that is no longer detected has not recovered."""
     old_drivers = old.node.drivers if old else ()
     unhealthy_before = {driver.name for driver in old_drivers if not driver.is_healthy}

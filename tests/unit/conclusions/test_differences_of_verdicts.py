@@ -12,10 +12,10 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.differences import find_differences, verdict_events
-from nomad_exporter.changes.events import FleetEvent
-from nomad_exporter.changes.lines import common_fields, line_fields, line_kind
-from nomad_exporter.conclusions.fleet_state import FleetState, KnownAgent, KnownAgents, next_state
+from nomad_exporter.changes.events import Event
+from nomad_exporter.conclusions.differences import find_differences, verdict_events
+from nomad_exporter.conclusions.events import VERDICT_KINDS
+from nomad_exporter.conclusions.fleet_state import LOGGED_QUESTIONS, FleetState, KnownAgent, KnownAgents, next_state
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -34,7 +34,7 @@ def known(question: Question, reason: VerdictReason) -> KnownAgents:
     return {SERVER.agent.key: KnownAgent(SERVER.agent, {question: Verdict(question, reason, "Any message.")})}
 
 
-def events_after(*steps: list[Snapshot], pause: float = 0.0) -> list[FleetEvent]:
+def events_after(*steps: list[Snapshot], pause: float = 0.0) -> list[Event]:
     """Return the events of a fleet that goes through these snapshots, with a pause between them."""
     known = [FleetState()]
     for number, fleet in enumerate(steps):
@@ -46,16 +46,20 @@ def changed(*steps: list[Snapshot], pause: float = 0.0) -> list[str]:
     return describe(events_after(*steps, pause=pause))
 
 
-def describe(events: Iterable[FleetEvent]) -> list[str]:
+def describe(events: Iterable[Event]) -> list[str]:
     """Return the log fields ``event`` and ``reason`` of each event."""
-    return [f"{fields['event']} {fields['reason']}" for fields in map(line_fields, events)]
+    return [f"{fields['event']} {fields['reason']}" for fields in map(Event.log_fields, events)]
+
+
+def test_every_logged_verdict_has_an_event() -> None:
+    assert set(VERDICT_KINDS) == {(question, ok) for question in LOGGED_QUESTIONS for ok in (True, False)}
 
 
 def test_change_has_level_message_and_fields() -> None:
     (event,) = events_after([SERVER], [leaderless(SERVER)])
 
-    assert (line_kind(event).level, line_kind(event).message) == (logging.WARNING, "agent not ready")
-    assert line_fields(event) == {
+    assert (event.kind.level, event.kind.message) == (logging.WARNING, "agent not ready")
+    assert event.log_fields() == {
         "event": "not_ready",
         "reason": "no_leader",
         "agent": "s1",
@@ -72,7 +76,7 @@ def test_events_that_differ_in_the_message_are_equal() -> None:
         )
     ]
 
-    assert common_fields(events[0]) == common_fields(events[1])
+    assert (events[0].kind, events[0].fields) == (events[1].kind, events[1].fields)
 
 
 @pytest.mark.parametrize(
@@ -162,7 +166,7 @@ def test_verdicts_and_clusters_are_compared() -> None:
     before = next_state(FleetState(), list(fleet.values()), {"default"}, AT, THRESHOLDS)
     after = next_state(before, [leaderless(snapshot) for snapshot in fleet.values()], {"default"}, AT, THRESHOLDS)
 
-    assert [line_kind(event).message for event in find_differences(before, after)] == [
+    assert [event.kind.message for event in find_differences(before, after)] == [
         *["agent not ready"] * 3,
         "no leader",
     ]

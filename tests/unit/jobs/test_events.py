@@ -7,34 +7,31 @@ from collections.abc import Iterator
 
 import pytest
 
-from nomad_exporter.agents.events import Change, Event
-from nomad_exporter.changes.events import PollEvent, is_about_jobs
-from nomad_exporter.changes.job_events import JobChange
-from nomad_exporter.changes.job_lines import JOB_LINES
+from nomad_exporter.agents.events import AgentChange, poll_event
 from nomad_exporter.changes.limits import MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
-from nomad_exporter.changes.log import MAX_RECENT, ChangeLog
-from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.read.model import Job
+from nomad_exporter.changes.log import MAX_RECENT
+from nomad_exporter.jobs.read.model import Group, Job
 from tests.support.answers import AGENT
-from tests.support.pages import NOW
 from tests.support.region_jobs import deploying, given_up, read, service
 from tests.support.schedules import recorded_log
 from tests.support.sentences import GIVEN_UP
+from tests.support.watches import Watched
 
 
-class Region:
-    """A change log that watches the jobs of one region."""
+class Region(Watched):
+    """A watch of the jobs of one region."""
 
     def __init__(self, records: list[logging.LogRecord]) -> None:
+        super().__init__()
         self.records = records
-        self.now = NOW
-        self._regions: list[RegionJobs] = []
-        self.log = ChangeLog(lambda: self.now, lambda known, _: known, jobs=lambda _: self._regions)
 
     def read(self, *jobs: Job, after: float = 30.0) -> None:
+        """Check the ``jobs``, and make the two further checks after which no burst is left."""
         self.now += after
-        self._regions = [read(*jobs)]
-        self.log.check()
+        self.jobs = [read(*jobs)]
+        self.watch.check()
+        self.end_bursts()
+        self.end_bursts()
 
     @property
     def lines(self) -> list[dict[str, str]]:
@@ -49,10 +46,6 @@ def region() -> Iterator[Region]:
 
 def services(number: int, running: int) -> list[Job]:
     return [service(f"shop/j{index:04}", running) for index in range(number)]
-
-
-def test_every_change_has_its_line() -> None:
-    assert list(JOB_LINES) == list(JobChange)
 
 
 def test_job_that_goes_down_is_an_error(region: Region) -> None:
@@ -97,6 +90,14 @@ def test_single_job_beyond_the_limit_keeps_its_own_line(region: Region) -> None:
     assert region.lines[-1]["nomad_job"] == "j0005"
 
 
+def test_job_with_many_scaled_groups_is_counted_once(region: Region) -> None:
+    for count in (1, 2):
+        groups = tuple(Group(name=f"g{number}", wanted=count, running=count) for number in range(MAX_EQUAL_LINES + 2))
+        region.read(service(groups=groups))
+
+    assert (region.lines[-1]["jobs"], region.lines[-1]["names"]) == ("1", "shop/web")
+
+
 def test_flapping_jobs_are_limited_and_all_counted(region: Region) -> None:
     for running in (2, 0) * 10:
         region.read(*services(50, running), after=1.0)
@@ -106,15 +107,15 @@ def test_flapping_jobs_are_limited_and_all_counted(region: Region) -> None:
     [truncated] = [line for line in region.lines if line.get("of") == "job_down"]
     assert len(down) == MAX_LINES
     assert sum(int(line.get("jobs", 1)) for line in down) + int(truncated["changes"]) == 10 * 50
-    assert all(is_about_jobs(dated.event) for dated in region.log.recent_events())
+    assert all(dated.event.about.category.is_frequent for dated in region.log.recent_events())
 
 
 def test_jobs_do_not_push_out_the_events_of_agents(region: Region) -> None:
-    region.log.log_changes(AGENT, [Change(Event.RESTARTED)])
+    region.log.add([poll_event(AGENT, AgentChange.RESTARTED)])
 
     for number in range(MAX_RECENT + 20):
         region.read(service(running=number % 2 * 2))
 
     oldest, *others = region.log.recent_events()
-    assert oldest.event == PollEvent(AGENT.key, Change(Event.RESTARTED))
+    assert oldest.event == poll_event(AGENT, AgentChange.RESTARTED)
     assert len(others) == MAX_RECENT

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.changes.events import DatedEvent
+from nomad_exporter.changes.events import Kind
 from nomad_exporter.changes.limits import MAX_LINES
 from nomad_exporter.changes.log import ChangeLog
-from nomad_exporter.changes.node_differences import compare_nodes
-from nomad_exporter.changes.node_events import NODE_LINES, NodeChange, NodeEvent
+from nomad_exporter.nodes.differences import compare_nodes
+from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.node import Drain, Driver, Node
 from nomad_exporter.web.status.names import Names
@@ -16,13 +16,10 @@ from nomad_exporter.web.status.recent_changes import recent_changes
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.pages import NOW
 from tests.support.schedules import recorded_log
+from tests.support.watches import Watched
 
 DRAINED = down("a", eligible=False, last_drain=Drain(is_complete=True))
 LOST = down("a", modify_index=5)
-
-
-def test_every_change_has_its_line() -> None:
-    assert list(NODE_LINES) == list(NodeChange)
 
 
 @pytest.mark.parametrize(
@@ -45,12 +42,12 @@ def test_every_change_has_its_line() -> None:
         ([], [node("a")], []),
     ],
 )
-def test_change_of_a_node(old: list[Node], new: list[Node], changes: list[NodeChange]) -> None:
+def test_change_of_a_node(old: list[Node], new: list[Node], changes: list[Kind]) -> None:
     before = judged(*old, ago=30)
 
     _, events = compare_nodes({REGION: before}, {REGION: judged(*new, after=before)}, [REGION])
 
-    assert [(event.change, event.names) for event in events] == [(change, ("a",)) for change in changes]
+    assert [(event.kind, event.names) for event in events] == [(change, ["a"]) for change in changes]
 
 
 def test_region_is_remembered_while_it_is_unread_and_monitored() -> None:
@@ -62,11 +59,12 @@ def test_region_is_remembered_while_it_is_unread_and_monitored() -> None:
 
 def lines_after(*reads: JudgedNodes) -> list[dict[str, str]]:
     """Return the fields of the lines that a change log writes for these reads, all within one instant."""
-    remaining = iter(reads)
-    log = ChangeLog(lambda: NOW, lambda known, _: known, nodes=lambda _: {REGION: next(remaining)})
+    watched = Watched()
     with recorded_log("nomad_exporter.changes.log") as records:
-        for _ in reads:
-            log.check()
+        for nodes in reads:
+            watched.nodes = {REGION: nodes}
+            watched.watch.check()
+        watched.end_bursts()
     return [dict(vars(record)["fields"]) for record in records]
 
 
@@ -84,6 +82,18 @@ def test_first_read_logs_nothing_and_thousand_losses_take_one_line() -> None:
     }
 
 
+def test_line_of_a_single_node_has_the_same_fields() -> None:
+    [line] = lines_after(judged(node("a")), judged(LOST))
+
+    assert line == {
+        "event": "node_lost",
+        "nodes": "1",
+        "names": "a",
+        "nomad_cluster": "default",
+        "nomad_region": "global",
+    }
+
+
 def test_node_that_reports_many_drivers_cannot_fill_the_log() -> None:
     drivers = tuple(Driver(f"d{number}", False) for number in range(MAX_LINES + 5))
 
@@ -93,10 +103,11 @@ def test_node_that_reports_many_drivers_cannot_fill_the_log() -> None:
 
 
 def test_recent_changes_have_the_nodes_of_the_named_agents() -> None:
-    events = [
-        DatedEvent(NOW, NodeEvent(REGION, NodeChange.LOST, ("a", "b"))),
-        DatedEvent(NOW, NodeEvent(REGION, NodeChange.DRIVER_UNHEALTHY, ("c",), "docker")),
-    ]
+    log = ChangeLog(lambda: NOW)
+    log.add([node_event(NodeChange.LOST, REGION, name) for name in ("a", "b")])
+    log.add([node_event(NodeChange.DRIVER_UNHEALTHY, REGION, "c", "docker")])
+    log.flush()
+    events = log.recent_events()
 
     def rows(*agents: str) -> list[tuple[str, str, str]]:
         changes = recent_changes(events, [("default", name) for name in agents], Names(()), NOW)

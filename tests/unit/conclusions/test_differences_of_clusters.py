@@ -8,15 +8,15 @@ from itertools import pairwise
 
 import pytest
 
-from nomad_exporter.agents.events import LineKind
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.differences import cluster_events
-from nomad_exporter.changes.events import ClusterEvent
-from nomad_exporter.changes.lines import line_fields, line_kind
+from nomad_exporter.changes.events import Event, Kind
+from nomad_exporter.conclusions.differences import cluster_events
+from nomad_exporter.conclusions.events import CLUSTER_LINES
 from nomad_exporter.conclusions.fleet_state import KnownClusters, update_clusters
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.verdicts.cluster import ClusterStatus
 from tests.support.answers import REFUSED, agent
 from tests.support.fleets import (
     AT,
@@ -47,7 +47,7 @@ def clusters(fleet: Fleet, polled: str = "default") -> KnownClusters:
     return update_clusters({}, list(fleet.values()), {polled}, AT, THRESHOLDS)
 
 
-def events_of(*fleets: Fleet, pause: float = 0.0) -> list[ClusterEvent]:
+def events_of(*fleets: Fleet, pause: float = 0.0) -> list[Event]:
     """Return the events of a cluster that goes through these states, which are evaluated with a pause between them."""
     thresholds = replace(THRESHOLDS, health_interval=1000.0)
     steps: list[KnownClusters] = [{}]
@@ -58,14 +58,18 @@ def events_of(*fleets: Fleet, pause: float = 0.0) -> list[ClusterEvent]:
 
 
 def messages(*fleets: Fleet, pause: float = 0.0) -> list[str]:
-    return [line_kind(event).message for event in events_of(*fleets, pause=pause)]
+    return [event.kind.message for event in events_of(*fleets, pause=pause)]
+
+
+def test_every_status_has_its_lines() -> None:
+    assert list(CLUSTER_LINES) == list(ClusterStatus)
 
 
 def test_line_has_labels_and_numbers() -> None:
     (event,) = events_of(HEALTHY, LOST)
 
-    assert (line_kind(event).level, line_kind(event).message) == (logging.ERROR, "quorum lost")
-    assert line_fields(event) == {
+    assert (event.kind.level, event.kind.message) == (logging.ERROR, "quorum lost")
+    assert event.log_fields() == {
         "event": "cluster_state",
         "state": "quorum_lost",
         "nomad_cluster": "default",
@@ -76,6 +80,7 @@ def test_line_has_labels_and_numbers() -> None:
         "unknown": "0",
         "quorum_size": "2",
     }
+    assert event.summary == "0 of 3 voters healthy"
 
 
 @pytest.mark.parametrize(
@@ -112,7 +117,7 @@ def test_lasting_lack_of_evidence_is_logged_once() -> None:
 
 
 def test_recovery_is_logged_at_info() -> None:
-    levels = [line_kind(event).level for event in events_of(HEALTHY, NO_LEADER, HEALTHY, NO_TOLERANCE, HEALTHY)]
+    levels = [event.kind.level for event in events_of(HEALTHY, NO_LEADER, HEALTHY, NO_TOLERANCE, HEALTHY)]
 
     assert levels == [logging.ERROR, logging.INFO, logging.WARNING, logging.INFO]
 
@@ -133,25 +138,24 @@ def test_cluster_of_one_or_two_voters_does_not_warn(voters: int) -> None:
     lost = {name: dead(each) for name, each in fleet.items()}
 
     assert events_of(fleet) == events_of(expecting(voters, fleet)) == []
-    assert [line_kind(event) for event in events_of(lost, fleet)][1:] == [LineKind("quorum recovered")]
+    assert [event.kind for event in events_of(lost, fleet)][1:] == [Kind("cluster_state", "quorum recovered")]
     unknown = {name: after_poll(each, HEALTH, UNRESOLVED) for name, each in fleet.items()}
-    levels = {
-        line_kind(event).level for event in events_of(unknown, fleet) if line_fields(event)["state"] == "no_tolerance"
-    }
+    levels = {event.kind.level for event in events_of(unknown, fleet) if event.log_fields()["state"] == "no_tolerance"}
     assert levels == {logging.INFO}
 
 
 def test_cluster_that_expects_a_third_voter_warns() -> None:
-    assert [line_kind(event).level for event in events_of(expecting(3, cluster(2)))] == [logging.WARNING]
+    assert [event.kind.level for event in events_of(expecting(3, cluster(2)))] == [logging.WARNING]
 
 
 def test_conflict_names_the_servers_and_the_key() -> None:
     other = {f"x{n}": polled_server(n, self_answer(n, raft(7, 8, 9)), gossip(7, 8, 9), f"x{n}") for n in (7, 8, 9)}
 
     (event,) = events_of({**HEALTHY, **other})
-    assert line_kind(event).message == "clusters conflict"
-    assert (line_fields(event)["agents"], line_fields(event)["names"]) == ("6", "s1,s2,s3,x7,x8,…")
-    assert "set the key cluster" in line_fields(event)["remedy"]
+    assert event.kind.message == "clusters conflict"
+    assert (event.log_fields()["agents"], event.log_fields()["names"]) == ("6", "s1,s2,s3,x7,x8,…")
+    assert "set the key cluster" in event.log_fields()["remedy"]
+    assert event.summary == "servers s1,s2,s3,x7,x8,…"
 
 
 def test_removed_cluster_is_forgotten() -> None:

@@ -1,0 +1,37 @@
+"""A watch whose knowledge and time the test sets."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.changes.limits import BURST_SECONDS
+from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.watch import Watch
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.nodes.differences import KnownNodes
+from tests.support.fleets import AT, THRESHOLDS
+
+
+class Watched:
+    """Agents, nodes, jobs and an instant, with a watch of them and its log."""
+
+    def __init__(self, request_check: Callable[[], None] = lambda: None) -> None:
+        self.snapshots: list[Snapshot] = []
+        self.nodes: KnownNodes = {}
+        self.jobs: list[RegionJobs] = []
+        self.now = AT
+        self.log = ChangeLog(lambda: self.now)
+        self.watch = Watch(self.log, self._knowledge, lambda: self.now, request_check)
+
+    def end_bursts(self) -> None:
+        """Make the check that the watch requests at the end of a burst."""
+        self.now += BURST_SECONDS
+        self.watch.check()
+
+    def _knowledge(self) -> Any:
+        entries = [SimpleNamespace(snapshot=snapshot) for snapshot in self.snapshots]
+        store = SimpleNamespace(entries=lambda: entries, polled_clusters={"default"})
+        return SimpleNamespace(store=store, thresholds=THRESHOLDS, nodes=lambda _: self.nodes, jobs=lambda _: self.jobs)
