@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from nomad_exporter.app.subjects import subjects
+from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import build_config
-from nomad_exporter.jobs.read.source import JOBS
+from nomad_exporter.jobs.read.endpoints import job_list
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
 from nomad_exporter.metrics.family import Family
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import SOURCES, Source
 from tests.support.settings import settings
 
@@ -22,6 +29,13 @@ _SUBJECT_METRICS = [subject.metrics for subject in _SUBJECTS]
 
 ALL_SOURCES: tuple[Source[Any], ...] = (*SOURCES, *(subject.source for subject in _SUBJECTS))
 """The sources about an agent, followed by the sources about a region."""
+
+MAIN_REQUESTS: Mapping[Source[Any], Request[Any]] = {
+    **{source: source for source in SOURCES},
+    NODES: NODE_LIST,
+    JOBS: replace(job_list.job_list_request((), now(), None), path=job_list.PATH),
+}
+"""The request for the main endpoint of each source, without its query."""
 
 ONE_ENDPOINT_SOURCES = tuple(source for source in ALL_SOURCES if source is not JOBS)
 """The sources whose answers are decoded from one kind of reply. Jobs are joined from several endpoints."""

@@ -19,8 +19,8 @@ from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, Reply, Source
-from nomad_exporter.nomad.sources.source import Poll
+from nomad_exporter.nomad.session import Read, Session
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, AgentSource, Reply, Source
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 
@@ -47,7 +47,7 @@ class Wire(Protocol):
     ) -> Reply | Failure: ...
 
 
-def sources_to_poll(snapshot: Snapshot, enabled: Iterable[Source[Any]]) -> tuple[Source[Any], ...]:
+def sources_to_poll(snapshot: Snapshot, enabled: Iterable[AgentSource[Any]]) -> tuple[AgentSource[Any], ...]:
     """Return the ``enabled`` sources that apply to an agent, as far as its snapshot shows."""
     return tuple(source for source in enabled if is_to_poll(snapshot, source))
 
@@ -62,44 +62,29 @@ def is_to_poll(snapshot: Snapshot, source: Source[Any]) -> bool:
     return not source.needs_leader or snapshot.reaches_leader
 
 
-def poll(
-    source: Source[A],
-    wire: Wire,
-    clock: Clock,
-    seconds: float,
-    lateness: float = 0.0,
-    previous: A | None = None,
-    *,
-    requests: Poll[A] | None = None,
+def poll(source: AgentSource[A], wire: Wire, clock: Clock, seconds: float, lateness: float = 0.0) -> Reading[A]:
+    """Poll a source of an agent once, and return the reading."""
+    return take_reading(source, source.poll, wire, clock, seconds, lateness)
+
+
+def take_reading(
+    source: Source[A], read: Read[A], wire: Wire, clock: Clock, seconds: float, lateness: float = 0.0
 ) -> Reading[A]:
-    """Poll ``source`` once, with a timeout of ``seconds`` for all its requests together, and return the reading.
+    """Call ``read`` with a new session of ``seconds``, and return the outcome as a reading of ``source``.
 
-    ``lateness`` is the time in seconds since the poll was due. ``previous`` is the newest answer of the source.
-    ``requests`` replaces ``source.poll``, for a source whose requests depend on the configuration.
+    ``lateness`` is the time in seconds since the poll was due.
     """
-    began = clock()
+    session = Session(wire.get, clock, seconds)
     closures_before = wire.closures
-    size = 0
-
-    def get(
-        path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
-    ) -> Reply | Failure:
-        nonlocal size
-        reply = wire.get(path, seconds, body_limit, accepts_gzip=accepts_gzip, with_jobs_token=with_jobs_token)
-        if not isinstance(reply, Failure):
-            size += reply.transferred_size
-        return reply
-
-    send_requests = requests or source.poll
-    outcome = send_requests(get, clock, seconds, previous)
+    outcome = read(session)
     return Reading(
         source,
         outcome,
-        began,
-        seconds=clock().since(began),
+        session.began,
+        seconds=clock().since(session.began),
         lateness=lateness,
         certificates=wire.certificates,
-        size=size,
+        size=session.transferred_size,
         was_closed=wire.closures != closures_before,
     )
 
@@ -153,7 +138,7 @@ class Poller:
     clock: Clock
     seconds: float
     """The timeout of one poll."""
-    sources: Collection[Source[Any]]
+    sources: Collection[AgentSource[Any]]
     """The enabled sources."""
     on_changes: Callable[[Sequence[Event]], None]
     """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer."""
@@ -166,24 +151,23 @@ class Poller:
     on_region_change: Callable[[RegionKey], None] = _ignore
     """Called for a region when a poll shows that a server has joined or left it."""
 
-    def wants(self, agent: Agent, source: Source[Any], group: PollGroup = PollGroup.ALL) -> bool:
+    def wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup = PollGroup.ALL) -> bool:
         """Return whether ``source`` is to be polled and the agent is in ``group``, as far as its snapshot shows."""
         snapshot = self._snapshot(agent)
         return group.includes(snapshot) and source in self.sources and is_to_poll(snapshot, source)
 
-    def poll(self, agent: Agent, source: Source[Any], lateness: float = 0.0) -> PollOutcome:
+    def poll(self, agent: Agent, source: AgentSource[Any], lateness: float = 0.0) -> PollOutcome:
         """Poll ``source`` once, ``lateness`` seconds after the poll was due, and record the reading."""
         wire = self.find_wire(agent)
         if wire is None:
             return PollOutcome.COMPLETED
         before = self._snapshot(agent)
-        previous = before[source].answer
-        reading = poll(source, wire, self.clock, self.seconds, lateness, previous)
+        reading = poll(source, wire, self.clock, self.seconds, lateness)
         log_poll(agent, reading)
         reading = with_node_name(reading, self._snapshot(agent).node_name, wire.get, self.clock, self.seconds)
         reading = self._with_token(agent, wire, reading)
         changes = self.store.record(agent, reading)
-        if changes or reading.outcome != previous:
+        if changes or reading.outcome != before[source].answer:
             self.on_changes(changes)
         self._follow_up(before, reading)
         if has_hung(reading, self.seconds):

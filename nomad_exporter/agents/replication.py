@@ -5,9 +5,20 @@ but acknowledges no entry. Only its Raft indexes and the queue of its state mach
 
 This module detects three faults:
 
-- A follower *lags* if it has not stored what its leader had committed a second earlier.
-- A state machine *hangs* if its queue is full and takes no further entry.
+- A follower *lags* if it has not stored what its leader had committed a second earlier. After one such answer, the
+  follower counts as unknown. After two in a row, it is unhealthy and not ready.
+- A state machine *hangs* if its queue is full and has taken no entry for 30 seconds. The server is then unhealthy and
+  not ready. If the queue has only not shrunk for that long, the server counts as unknown. If the leader's state machine
+  hangs, the cluster has the state ``no_leader``, and only the leader may be stopped.
 - A leader is *stalled* if it has stored an entry and cannot commit it, because too few voters acknowledge the entry.
+  After a second, no server may be stopped. After ten seconds, the quorum counts as lost.
+
+Right after the exporter starts, and during an election, the leader's commit index of a second earlier is not known. A
+server is then compared with the leader's answer of the same moment, or with the leader's next answer. If the server has
+fewer entries, it does not count as healthy, and is polled again.
+
+If the leader is not monitored, there is no log to compare with. Autopilot must then confirm that a voter keeps up,
+unless the user trusts gossip alone. ``verdicts/quorum/`` draws these conclusions.
 """
 
 from __future__ import annotations

@@ -2,6 +2,12 @@
 
 Nomad does not report when an agent was started, so the exporter compares two answers. A restart that leaves no proof
 between two polls is not detected.
+
+``PROOFS`` lists what can differ between the two answers. A new ID counts only after the agent has reported it twice.
+
+One more proof, ``refused``, is a connection that the agent has refused between the answers. A 502 from a proxy proves
+no restart. If a proxy refuses a connection, or an agent does so while it reloads its certificates, the exporter
+mistakes that for a restart.
 """
 
 from __future__ import annotations

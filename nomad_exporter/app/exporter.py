@@ -31,12 +31,12 @@ from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.credentials import SharedCredentials
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.sources import SELF, Source, enabled_sources
+from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
@@ -339,5 +339,5 @@ class Exporter:
             self._regions.keep(self._agents.regions())
 
 
-def _agent_sources(config: Config) -> tuple[Source[Any], ...]:
+def _agent_sources(config: Config) -> tuple[AgentSource[Any], ...]:
     return enabled_sources(autopilot=config.thresholds.autopilot)

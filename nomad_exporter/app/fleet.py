@@ -12,7 +12,7 @@ from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.client.transport import Transport, find_transport
-from nomad_exporter.nomad.sources import HEALTH, Source
+from nomad_exporter.nomad.sources import HEALTH, AgentSource
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 
@@ -66,7 +66,9 @@ class Fleet:
         for transport in self._transports.values():
             transport.close()
 
-    def _schedule_polls(self, agent: Agent, sources: Collection[Source[Any]], poll: PollConfig) -> list[ScheduledPoll]:
+    def _schedule_polls(
+        self, agent: Agent, sources: Collection[AgentSource[Any]], poll: PollConfig
+    ) -> list[ScheduledPoll]:
         return [
             ScheduledPoll(
                 name=poll_name(agent, source, group),
@@ -82,14 +84,14 @@ class Fleet:
     # A reload replaces the poller, but keeps the scheduled polls of unchanged agents. The scheduled polls therefore
     # call these two methods, which always use the current poller.
 
-    def _poll(self, agent: Agent, source: Source[Any], lateness: float) -> PollOutcome:
+    def _poll(self, agent: Agent, source: AgentSource[Any], lateness: float) -> PollOutcome:
         return self._poller.poll(agent, source, lateness)
 
-    def _wants(self, agent: Agent, source: Source[Any], group: PollGroup) -> bool:
+    def _wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup) -> bool:
         return self._poller.wants(agent, source, group)
 
 
-def poll_name(agent: Agent, source: Source[Any], group: PollGroup = PollGroup.ALL) -> str:
+def poll_name(agent: Agent, source: AgentSource[Any], group: PollGroup = PollGroup.ALL) -> str:
     """Return the name of a scheduled poll. With another address or ID, an agent gets a new poll that runs at once."""
     place = f"{agent.address} {agent.id}" if agent.id else agent.address
     return f"{agent.cluster}/{agent.name} {place} {source.name}{group.value}"
@@ -99,7 +101,7 @@ def _has_same_polls(before: Config, after: Config) -> bool:
     return before.poll == after.poll and before.thresholds == after.thresholds
 
 
-def _intervals(source: Source[Any], poll: PollConfig) -> Mapping[PollGroup, float]:
+def _intervals(source: AgentSource[Any], poll: PollConfig) -> Mapping[PollGroup, float]:
     """Return the interval between polls of ``source`` for each group of agents."""
     if source is not HEALTH:
         return {PollGroup.ALL: poll.interval}

@@ -12,9 +12,9 @@ from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.conclusions.region_jobs import all_regions, region_jobs
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.jobs.judge.region import NOT_SWITCHED_ON, SWITCHED_OFF, RegionJobs
-from nomad_exporter.jobs.read.source import JOBS
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.verdicts.thresholds import Thresholds

@@ -10,7 +10,7 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap, waiting_gap
-from nomad_exporter.jobs.read.source import JOBS
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.regions.choice import servers_to_ask
 from nomad_exporter.regions.store import RegionStore

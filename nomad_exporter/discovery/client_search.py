@@ -9,16 +9,17 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 
 from nomad_exporter.discovery.inventory import CacheKey, Clients, Inventory
 from nomad_exporter.discovery.round import Ask, DiscoveryError
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import DOWN, Node
-from nomad_exporter.nodes.read.source import NODES_INDEX, matching_nodes
+from nomad_exporter.nodes.read.source import read_matching_nodes, read_nodes_index
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member
-from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, node_details
+from nomad_exporter.nomad.sources.node import NodeDetails, concerns_only_one_node, read_node_details
 from nomad_exporter.nomad.versions import major_and_minor
 
 FILTER_VERSION = (1, 3)
@@ -57,7 +58,7 @@ def read_clients(
     Raises DiscoveryError if the agent does not even say whether there is a leader.
     """
     # This answer has the index of the list and says whether there is a leader, but it has no nodes.
-    head: Nodes = ask(NODES_INDEX)
+    head = ask(read_nodes_index)
     if seed.seed.servers_only:
         return Inventory(has_leader=head.has_leader)
     try:
@@ -115,7 +116,7 @@ def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Node
     if user_filter:
         selected = _matching_ids(ask, _limit_to_name(user_filter, only_name))
 
-    answer: Nodes = stored or ask(matching_nodes(_limit_to_name(expression="", name=only_name)))
+    answer = stored or ask(partial(read_matching_nodes, _limit_to_name(expression="", name=only_name)))
     all_ids = frozenset(node.id for node in answer.listed)
     if selected is None:
         selected = all_ids
@@ -146,7 +147,7 @@ def _limit_to_name(expression: str, name: str) -> str:
 def _matching_ids(ask: Ask, expression: str) -> frozenset[str]:
     """Return the IDs of the nodes that match a filter. Raises DiscoveryError."""
     try:
-        answer: Nodes = ask(matching_nodes(expression))
+        answer = ask(partial(read_matching_nodes, expression))
     except DiscoveryError as error:
         if error.failure.status != 400:
             raise
@@ -167,7 +168,7 @@ def _read_details(ask: Ask, clients: Clients) -> tuple[Mapping[Node, NodeDetails
         if node in details:
             continue
         try:
-            details[node] = ask(node_details(node.id))
+            details[node] = ask(partial(read_node_details, node.id))
         except DiscoveryError as error:
             if not concerns_only_one_node(error.failure):
                 return details, error.failure

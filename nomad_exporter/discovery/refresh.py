@@ -13,7 +13,7 @@ from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_se
 from nomad_exporter.discovery.inventory import Clients, Inventory
 from nomad_exporter.discovery.presence import Presence, find_presence
 from nomad_exporter.discovery.roster import next_roster
-from nomad_exporter.discovery.round import DiscoveryError, RoundContext
+from nomad_exporter.discovery.round import Ask, DiscoveryError, RoundContext
 from nomad_exporter.discovery.seeds import SeedInfo, server_identifiers
 from nomad_exporter.discovery.server_search import ServerSearch
 from nomad_exporter.nodes.read.model import Nodes
@@ -146,8 +146,8 @@ def _best_report(
         agent_context = context if is_last else context.with_half_the_time()
         try:
             with context.connect(agent) as wire:
-                ask = partial(agent_context.ask, wire)
-                gossip = [member for member in ask(MEMBERS).members if member.region == seed.region]
+                ask: Ask = partial(agent_context.ask, wire)
+                gossip = [member for member in ask(MEMBERS.poll).members if member.region == seed.region]
                 _require_known_cluster(gossip, known_ids)
                 inventory = read_clients(ask, seed, gossip, cached, stored_nodes)
         except DiscoveryError as error:

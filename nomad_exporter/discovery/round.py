@@ -6,21 +6,20 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any
+from typing import Protocol
 
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.discovery.listed import ListedAgents
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
-from nomad_exporter.nomad.sources import SELF, Reply, Source
+from nomad_exporter.nomad.session import Read, Session, T
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.regions.listing import Listing
-
-Ask = Callable[[Source[Any]], Any]
-"""Polls a source of one agent, and returns the answer. Raises DiscoveryError."""
 
 MAX_SERVERS = 7
 """The most servers that one step of a round asks, one after the other."""
@@ -33,7 +32,10 @@ class DiscoveryError(Exception):
         self.failure = failure
 
 
-_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to discover all agents")
+class Ask(Protocol):
+    """``RoundContext.ask`` for one agent."""
+
+    def __call__(self, read: Read[T], /) -> T: ...
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,7 +53,7 @@ class RoundContext:
     """The agents of the cluster that the configuration lists."""
     polled: Sequence[Snapshot] = ()
     """The monitored agents of the cluster."""
-    find_nodes: Callable[[str], Listing[Nodes] | None] = lambda _: None
+    find_nodes: Callable[[str], Listing[Nodes, JudgedNodes] | None] = lambda _: None
     """Takes the name of a region of this cluster, and returns its list of nodes from the store of regions."""
     max_age: float = 0.0
     """How old a list from ``find_nodes`` may be for the round to use it."""
@@ -67,20 +69,14 @@ class RoundContext:
         seconds_left = self.deadline.since(now)
         return replace(self, deadline=now + seconds_left / 2)
 
-    def ask(self, wire: Wire, source: Source[Any]) -> Any:
-        """Request a source from the agent behind ``wire``, and return the answer. Raises DiscoveryError."""
-
-        def send(
-            path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
-        ) -> Reply | Failure:
-            if seconds <= 0:
-                return _NO_TIME_LEFT
-            return wire.get(
-                path, min(seconds, self.timeout), body_limit, accepts_gzip=accepts_gzip, with_jobs_token=with_jobs_token
-            )
-
+    def ask(self, wire: Wire, read: Read[T]) -> T:
+        """Let ``read`` send its requests to the agent behind ``wire``, and return the answer. Raises DiscoveryError."""
         seconds_left = self.deadline.since(self.clock())
-        outcome = source.poll(send, self.clock, seconds_left)
+        if seconds_left <= 0:
+            raise DiscoveryError(Failure(FailureReason.TIMEOUT, "no time left to discover all agents"))
+        session = Session(wire.get, self.clock, seconds_left)
+        session.request_timeout = self.timeout
+        outcome = read(session)
         if isinstance(outcome, Failure):
             raise DiscoveryError(outcome)
         return outcome
@@ -89,7 +85,6 @@ class RoundContext:
         """Return an agent's answer to ``self``, or the failure. Wait for at most half of the remaining time."""
         try:
             with self.connect(agent) as wire:
-                answer: AgentSelf = self.with_half_the_time().ask(wire, SELF)
+                return self.with_half_the_time().ask(wire, SELF.poll)
         except DiscoveryError as error:
             return error.failure
-        return answer

@@ -11,7 +11,7 @@ from nomad_exporter.discovery.trust import Refusal, Seed, admit, certificate_nam
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
-from nomad_exporter.nomad.sources import MEMBERS, SELF, A, Source
+from nomad_exporter.nomad.sources import MEMBERS, SELF, A, AgentSource
 
 DEFAULT_PORT_OFFSET = 4646 - 4647
 """Nomad's default HTTP port minus its default RPC port."""
@@ -94,7 +94,7 @@ def ask_seed(seed: Seed, previous: SeedInfo | None, context: RoundContext) -> Se
         remedy = "Correct the region or the address of the seed."
         raise DiscoveryError(Failure(FailureReason.OTHER_AGENT, detail, remedy=remedy))
     with context.connect(agent) as wire:
-        members = context.ask(wire, MEMBERS).members
+        members = context.ask(wire, MEMBERS.poll).members
     return SeedInfo(
         seed=replace(seed, agent=agent),
         region=answer.region,
@@ -128,13 +128,13 @@ def tls_attempts(seed: Seed, previous: SeedInfo | None) -> list[Agent]:
     return list(dict.fromkeys(attempts))
 
 
-def ask_first_that_fits(attempts: Iterable[Agent], source: Source[A], context: RoundContext) -> tuple[Agent, A]:
+def ask_first_that_fits(attempts: Iterable[Agent], source: AgentSource[A], context: RoundContext) -> tuple[Agent, A]:
     """Return the first attempt whose TLS server name fits, and its answer to ``source``. Raises DiscoveryError."""
     failures = []
     for attempt in attempts:
         try:
             with context.connect(attempt) as wire:
-                return attempt, context.ask(wire, source)
+                return attempt, context.ask(wire, source.poll)
         except DiscoveryError as error:
             if not error.failure.is_wrong_name:
                 raise

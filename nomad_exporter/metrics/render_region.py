@@ -10,7 +10,8 @@ from typing import Any
 from nomad_exporter.agents.budget import Budget
 from nomad_exporter.metrics.compression import SharedText
 from nomad_exporter.metrics.formats import Chunks, render_table
-from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
+from nomad_exporter.metrics.subject_metrics import InRegion, J, SubjectMetrics
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.listing import Listing
 
 _HOUR = 3600.0
@@ -32,9 +33,9 @@ class RenderedListing:
     """The number of items that the budget left out, by the name of the subject."""
 
 
-def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> RenderedListing:
+def render_listing(listing: Listing[Any, J], previous: RenderedListing | None) -> RenderedListing:
     """Render as many items of a listing as the budget allows. Reuse the lines of the items that have not changed."""
-    metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
+    metrics: SubjectMetrics[J, Hashable] = listing.subject.metrics
     if previous and previous.metrics is not metrics:
         previous = None  # A reload has changed the families.
     # When the budget begins a new hour, it must admit the items of an unchanged judgement again.
@@ -50,7 +51,7 @@ def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> R
     item_chunks = {}
     for item, identity in identities.items():
         if identity in budget.admitted:
-            item_chunks[item] = old_chunks.get(item) or _render_item(listing, item)
+            item_chunks[item] = old_chunks.get(item) or _render_item(metrics, listing.region, item)
     return RenderedListing(
         judgement=listing.judgement,
         metrics=metrics,
@@ -62,10 +63,9 @@ def render_listing(listing: Listing[Any], previous: RenderedListing | None) -> R
     )
 
 
-def _render_item(listing: Listing[Any], item: Hashable) -> Chunks:
-    metrics: SubjectMetrics[Any, Any] = listing.subject.metrics
-    labels = metrics.item_labels(listing.region, item)
-    return render_table(metrics.item_families, InRegion(listing.region, item), labels)
+def _render_item(metrics: SubjectMetrics[Any, Hashable], region: RegionKey, item: Hashable) -> Chunks:
+    labels = metrics.item_labels(region, item)
+    return render_table(metrics.item_families, InRegion(region, item), labels)
 
 
 def _texts_by_family(

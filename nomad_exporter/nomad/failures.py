@@ -1,6 +1,22 @@
 """Failed polls, and the closed list of reasons why a poll fails, with a meaning and a remedy for each reason.
 
 The table in the documentation is generated from ``FAILURE_REASONS``.
+
+A failed poll does not always prove something about the agent. Each entry below says what the reasons prove, and how a
+server then counts for the quorum:
+
+- ``refused``, ``reset``, ``timeout`` and ``gateway``: the agent does not respond. A server counts as unhealthy, and
+  several such polls in a row make an agent not live.
+- ``unreachable``: there is no route to the agent, which a restart would not fix. A server counts as unhealthy.
+- ``tls``, ``certificate_expired``, and Nomad's own HTTP errors ``unauthorized`` and ``status``: the agent responds, so
+  it is live. These reasons do not make a server count as unresponsive.
+- ``redirect``, ``protocol``, ``too_large``, ``decode``, ``other_agent``, and an HTTP status that is not from Nomad:
+  nothing, because another program may have answered. A server counts as unknown. But if another agent has taken over
+  its address, the server counts as unresponsive.
+- ``dns``, ``proxy``, ``credentials`` and ``internal``: nothing, because the fault is on the exporter's side. A server
+  counts as unknown.
+
+The properties of ``Failure`` tell these cases apart, and ``verdicts/server_health.py`` applies them to servers.
 """
 
 from __future__ import annotations
@@ -94,6 +110,8 @@ class Failure:
     """A remedy for this very failure, which replaces the reason's general remedy."""
     is_leaderless: bool = False
     """Whether the server had no leader. The poll counts as failed, but does not replace the previous reading."""
+    is_cut_short: bool = False
+    """Whether ``check`` gave up before the agent had a fair time to respond."""
 
     @property
     def is_own(self) -> bool:

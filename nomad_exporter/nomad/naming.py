@@ -22,6 +22,7 @@ from nomad_exporter.nomad.decoding import ERRORS, LenientDecoder
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.sources import SELF
 
@@ -72,11 +73,11 @@ def node_name(agent: Agent) -> str:
     # Drop warnings about the token file. The log does not exist yet, and the first poll repeats them.
     transport = Transport(agent, SharedCredentials(warn=lambda _: None), Network())
     with closing(transport):
-        began = clock.now()
-        answer = SELF.poll(transport.get, clock.now, TIMEOUT_SECONDS)
+        session = Session(transport.get, clock.now, TIMEOUT_SECONDS)
+        answer = SELF.poll(session)
         if isinstance(answer, Failure):
             return ""
-        remaining = TIMEOUT_SECONDS - clock.now().since(began)
+        remaining = session.seconds_left
         return _reported_name(answer) or request_name(answer.node_id, transport.get, remaining) or answer.node_id
 
 

@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.sources import A
-from nomad_exporter.regions.subject import Subject
+from nomad_exporter.regions.subject import J, Subject
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,17 +28,17 @@ class AskedServer:
 
 
 @dataclass(frozen=True, slots=True)
-class Listing(Generic[A]):
-    """An answer about a subject of a region."""
+class Listing(Generic[A, J]):
+    """An answer about a subject of a region, and its judgement."""
 
     region: RegionKey
-    subject: Subject[A, Any]
+    subject: Subject[A, J, Any]
     answer: A
     requested: Instant
     answered: Instant
     server: AskedServer
-    judgement: Any = None
-    """What ``subject.judge`` has made of the answer. The store sets this field."""
+    judgement: J
+    """What ``subject.judge`` has made of the answer."""
 
     def is_fresh(self, now: Instant) -> bool:
         """Return whether the answer is recent enough to be shown."""

@@ -10,18 +10,19 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from nomad_exporter.agents.poller import Wire, has_hung, log_poll, poll
+from nomad_exporter.agents.poller import Wire, has_hung, log_poll, take_reading
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.changes.events import Event
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import Source
+from nomad_exporter.nomad.session import Session
+from nomad_exporter.nomad.sources import A, Source
 from nomad_exporter.regions.choice import servers_to_ask
 from nomad_exporter.regions.listing import describe_server
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.regions.subject import Subject
+from nomad_exporter.regions.subject import RegionSource, Subject
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 MAX_ATTEMPTS = 3
@@ -72,7 +73,7 @@ class RegionReader:
         """Return whether the region has a server that can be asked."""
         return bool(servers_to_ask(self.agents.servers_of(region), source))
 
-    def read(self, region: RegionKey, subject: Subject[Any, Any], lateness: float = 0.0) -> PollOutcome:
+    def read(self, region: RegionKey, subject: Subject[Any, Any, Any], lateness: float = 0.0) -> PollOutcome:
         """Read a subject once, ``lateness`` seconds after the read was due.
 
         After a failure, ask the next server at once, if its timeout would end before the next read is due.
@@ -92,14 +93,14 @@ class RegionReader:
             return PollOutcome.HUNG
         return PollOutcome.COMPLETED
 
-    def _have_all_servers_hung(self, region: RegionKey, subject: Subject[Any, Any]) -> bool:
+    def _have_all_servers_hung(self, region: RegionKey, subject: Subject[Any, Any, Any]) -> bool:
         """Return whether each server that can be asked has hung in its newest attempt, in this or an earlier read."""
         servers = servers_to_ask(self.agents.servers_of(region), subject.source)
         readings = [server[subject.source].last for server in servers]
         return bool(readings) and all(reading and has_hung(reading, subject.timeout) for reading in readings)
 
     def _ask(
-        self, server: Snapshot, region: RegionKey, subject: Subject[Any, Any], lateness: float
+        self, server: Snapshot, region: RegionKey, subject: Subject[A, Any, Any], lateness: float
     ) -> Reading[Any] | None:
         """Ask one server, and record the outcome in both stores.
 
@@ -110,8 +111,11 @@ class RegionReader:
             return None
         source = subject.source
         previous = self._previous_answer(server, region, source)
-        requests = subject.requests(server) if subject.requests else None
-        reading = poll(source, wire, self.clock, subject.timeout, lateness, previous, requests=requests)
+
+        def read(session: Session) -> A | Failure:
+            return subject.read(session, server, previous)
+
+        reading: Reading[Any] = take_reading(source, read, wire, self.clock, subject.timeout, lateness)
         log_poll(server.agent, reading)
         answer = reading.outcome
         if isinstance(answer, Failure):
@@ -134,7 +138,7 @@ class RegionReader:
         """Return whether ``agent`` is monitored as a server of ``region``, and no other agent has taken its address."""
         return any(server.agent == agent and not server.other_agent for server in self.agents.servers_of(region))
 
-    def _previous_answer(self, server: Snapshot, region: RegionKey, source: Source[Any]) -> Any:
+    def _previous_answer(self, server: Snapshot, region: RegionKey, source: RegionSource[A, Any]) -> A | None:
         """Return the newest answer if it came from the cluster of ``server``, so that their indexes are comparable."""
         listing = self.regions.get(region, source)
         if listing and listing.server.is_in_same_cluster(describe_server(server)):

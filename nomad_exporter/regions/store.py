@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Container, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Generic, Protocol, TypeVar
 
 from nomad_exporter.agents.snapshot import Reading
@@ -12,7 +12,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import A, Source
 from nomad_exporter.regions.listing import AskedServer, Listing
-from nomad_exporter.regions.subject import Subject
+from nomad_exporter.regions.subject import J, RegionSource, Subject
 
 
 class Rendering(Protocol):
@@ -29,7 +29,7 @@ R = TypeVar("R", bound=Rendering)
 class RegionEntry(Generic[R]):
     """A listing, and what was rendered from it."""
 
-    listing: Listing[Any]
+    listing: Listing[Any, Any]
     rendered: R
 
 
@@ -40,14 +40,14 @@ class RegionStore(Generic[R]):
     a moment, so this store has a lock of its own, for which no poll of an agent waits. Reading needs no lock.
     """
 
-    def __init__(self, render: Callable[[Listing[Any], R | None], R]) -> None:
+    def __init__(self, render: Callable[[Listing[Any, Any], R | None], R]) -> None:
         self._render = render
         self._lock = threading.Lock()
-        self._subjects: Mapping[Source[Any], Subject[Any, Any]] = {}
+        self._subjects: Mapping[Source[Any], Subject[Any, Any, Any]] = {}
         self._entries: dict[tuple[RegionKey, Source[Any]], RegionEntry[R]] = {}
 
     @property
-    def subjects(self) -> tuple[Subject[Any, Any], ...]:
+    def subjects(self) -> tuple[Subject[Any, Any, Any], ...]:
         """The enabled subjects."""
         return tuple(self._subjects.values())
 
@@ -56,14 +56,15 @@ class RegionStore(Generic[R]):
         subject = self._subjects.get(source)
         return subject is not None and subject.covers(region)
 
-    def configure(self, subjects: Iterable[Subject[Any, Any]]) -> None:
+    def configure(self, subjects: Iterable[Subject[Any, Any, Any]]) -> None:
         """Replace the subjects. Discard the listings of disabled subjects, and judge the other listings again."""
         with self._lock:
             self._subjects = {subject.source: subject for subject in subjects if subject.is_enabled}
             for (region, source), entry in tuple(self._entries.items()):
                 subject = self._subjects.get(source)
                 if subject and subject.covers(region):
-                    self._put(replace(entry.listing, subject=subject))
+                    old = entry.listing
+                    self._put(region, subject, old.answer, old.requested, old.answered, old.server)
                 else:
                     del self._entries[region, source]
 
@@ -81,25 +82,32 @@ class RegionStore(Generic[R]):
             subject = self._subjects.get(reading.source)
             if subject is None or not subject.covers(region):
                 return None
-            newest = self.get(region, reading.source)
+            newest = self.get(region, subject.source)
             if newest and reading.began.since(newest.requested) < 0:
                 return None
-            return self._put(Listing(region, subject, reading.outcome, reading.began, reading.ended, server))
+            return self._put(region, subject, reading.outcome, reading.began, reading.ended, server)
 
-    def _put(self, listing: Listing[Any]) -> RegionEntry[R]:
-        """Annotate, judge, render and keep a listing. The caller holds the lock."""
-        subject = listing.subject
-        key = (listing.region, subject.source)
+    def _put(
+        self,
+        region: RegionKey,
+        subject: Subject[A, J, Any],
+        answer: A,
+        requested: Instant,
+        answered: Instant,
+        server: AskedServer,
+    ) -> RegionEntry[R]:
+        """Annotate, judge, render and keep an answer. The caller holds the lock."""
+        key = (region, subject.source)
         previous = self._entries.get(key)
-        answer = subject.annotate(listing.region, listing.answer)
-        judgement = subject.judge(answer, previous.listing.judgement if previous else None, listing.requested.wall)
-        judged = replace(listing, answer=answer, judgement=judgement)
-        rendered = self._render(judged, previous.rendered if previous else None)
-        entry = RegionEntry(judged, rendered)
+        annotated = subject.annotate(region, answer)
+        judgement = subject.judge(annotated, previous.listing.judgement if previous else None, requested.wall)
+        listing = Listing(region, subject, annotated, requested, answered, server, judgement)
+        rendered = self._render(listing, previous.rendered if previous else None)
+        entry = RegionEntry(listing, rendered)
         self._entries[key] = entry
         return entry
 
-    def get(self, region: RegionKey, source: Source[A]) -> Listing[A] | None:
+    def get(self, region: RegionKey, source: RegionSource[A, J]) -> Listing[A, J] | None:
         """Return the newest listing of a subject, however old it is. Return None if no server has answered."""
         entry = self._entries.get((region, source))
         return entry.listing if entry else None
@@ -109,7 +117,7 @@ class RegionStore(Generic[R]):
         entries = tuple(self._entries.values())  # A copy, because another thread may add an entry.
         return [entry for entry in entries if entry.listing.is_fresh(now)]
 
-    def fresh_judgements(self, source: Source[Any], now: Instant) -> dict[RegionKey, Any]:
+    def fresh_judgements(self, source: RegionSource[Any, J], now: Instant) -> dict[RegionKey, J]:
         """Return the judgement of one subject for each region whose listing is recent enough to be shown."""
         listings = [entry.listing for entry in self.fresh_entries(now)]
         return {listing.region: listing.judgement for listing in listings if listing.subject.source is source}

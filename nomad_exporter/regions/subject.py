@@ -4,14 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import A, Source
-from nomad_exporter.nomad.sources.source import Poll
 
+J = TypeVar("J")
 M = TypeVar("M")
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class RegionSource(Source[A], Generic[A, J]):
+    """The source of a subject, and its key in the stores. Its answers have the type ``A``, and its judgements ``J``.
+
+    Unlike the ``Subject``, the source stays the same when the configuration changes.
+    """
+
+    role: Role | None = Role.SERVER
+    needs_leader: bool = True
 
 
 def _unchanged(_: RegionKey, answer: A) -> A:
@@ -19,13 +33,12 @@ def _unchanged(_: RegionKey, answer: A) -> A:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Subject(Generic[A, M]):
+class Subject(Generic[A, J, M]):
     """Everything that is specific to one subject, under the current configuration. Durations are in seconds."""
 
-    source: Source[A]
-    """The requests, and the decoding of their responses."""
-    requests: Callable[[Snapshot], Poll[A]] | None = None
-    """Returns the function that reads the subject from a server. None if that is ``source.poll`` for every server."""
+    source: RegionSource[A, J]
+    read: Callable[[Session, Snapshot, A | None], A | Failure]
+    """Sends all requests of one read, given the session, the server that is asked, and the previous answer or None."""
     is_enabled: bool
     clusters: frozenset[str] | None = None
     """The clusters whose regions are read, or None for all clusters."""
@@ -41,7 +54,7 @@ class Subject(Generic[A, M]):
 
     If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
     """
-    judge: Callable[[A, Any, float], Any]
+    judge: Callable[[A, J | None, float], J]
     """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read."""
 
     def covers(self, region: RegionKey) -> bool:

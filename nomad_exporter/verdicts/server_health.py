@@ -1,4 +1,7 @@
-"""What the polls of one server prove: whether the server is healthy, unresponsive or lost, or nothing at all."""
+"""What the polls of one server prove: whether the server is healthy, unresponsive or lost, or nothing at all.
+
+``nomad/failures.py`` lists what each reason of a failed poll proves. A server without a recent poll counts as unknown.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,8 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import render_agent
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply
@@ -63,8 +64,8 @@ ATTEMPTS: Mapping[str, Callable[[int], Bodies]] = {
     },
     "members of many regions": lambda number: {MEMBERS.path: members_body(number, regions=number)},
     "equal members": lambda number: {MEMBERS.path: members_body(number, name="m")},
-    "nodes": lambda number: {NODES.path: nodes_body(20 * number)},
-    "nodes with one name": lambda number: {NODES.path: nodes_body(20 * number, name="ubuntu")},
+    "nodes": lambda number: {NODE_LIST.path: nodes_body(20 * number)},
+    "nodes with one name": lambda number: {NODE_LIST.path: nodes_body(20 * number, name="ubuntu")},
     "unknown stats": lambda number: {SELF.path: server_body(unknown=10 * number)},
 }
 
@@ -79,7 +80,7 @@ def poll_and_serve(bodies: Bodies) -> None:
             for source in SOURCES:
                 body = bodies.get(source.path, DEFAULTS[source.path])
                 store.record(agent, Reading(source, source.read(Reply(200, body)), NOW, 0.0))
-        nodes = NODES.read(Reply(200, bodies.get(NODES.path, DEFAULTS[NODES.path])))
+        nodes = NODE_LIST.read(Reply(200, bodies.get(NODE_LIST.path, DEFAULTS[NODE_LIST.path])))
         for region in store.regions():
             regions.record(region, Reading(NODES, nodes, NOW, 0.0), ANY_SERVER)
         fleet = [entry.snapshot for entry in store.entries()]
@@ -94,7 +95,7 @@ DEFAULTS = {
     HEALTH.path: HEALTHY_SERVER,
     SELF.path: server_body(),
     MEMBERS.path: members_body(0),
-    NODES.path: b"[]",
+    NODE_LIST.path: b"[]",
     AUTOPILOT.path: autopilot_body(0),
 }
 

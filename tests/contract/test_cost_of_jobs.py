@@ -14,14 +14,16 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.read.model import Jobs
-from nomad_exporter.jobs.read.source import JOBS, JobOptions, read_jobs
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.read.topics import SCALE_REFRESHES
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.metrics.compression import compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
@@ -69,7 +71,9 @@ class Region:
         self.now += INTERVAL
         self.bodies = []
         previous = self.store.get(REGION, JOBS)
-        jobs = read_jobs(JobOptions(), self._send, lambda: self.now, 10.0, previous.answer if previous else None)
+        jobs = read_jobs(
+            Session(self._send, lambda: self.now, 10.0), JobOptions(), previous.answer if previous else None
+        )
         self.store.record(REGION, Reading(JOBS, jobs, self.now, 0.0), ANY_SERVER)
 
     def scrape(self):

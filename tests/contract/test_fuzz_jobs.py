@@ -12,12 +12,14 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.read.source import JOBS, JobOptions, read_jobs
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.metrics.compression import join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Session
 from tests.support.fuzzing import STATUSES, mutated
 from tests.support.job_server import RECORDING
 from tests.support.pages import NOW, get, handle
@@ -109,7 +111,7 @@ def test_mutated_responses_give_valid_pages_or_a_failure(seed):
     for is_broken in (seed % 2 == 0, True, False):
         server.is_broken = is_broken
         server.now += 30.0
-        jobs = read_jobs(JobOptions(), server.send, lambda: server.now, 10.0, previous)
+        jobs = read_jobs(Session(server.send, lambda: server.now, 10.0), JobOptions(), previous)
         if isinstance(jobs, Failure):
             assert is_broken
             continue

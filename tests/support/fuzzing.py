@@ -19,7 +19,8 @@ from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nodes.read.source import FIRST_PAGE, NODES
+from nomad_exporter.nodes.read.source import FIRST_PAGE
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source
@@ -32,7 +33,7 @@ from tests.support.answers import AGENT, FakeWire, self_body
 from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, get, handle, page_of, poll_wanted
 from tests.support.recordings import read_nodes, situations
 from tests.support.regions import read_regions, region_reader
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import MAIN_REQUESTS
 
 # Mutations of recorded bodies, of their bytes and of their JSON structure, reproducible by seed.
 
@@ -180,7 +181,7 @@ _MUTATIONS: tuple[Mutation, ...] = (
 # The property.
 
 
-PATHS = {source: (source.path,) for source in ALL_SOURCES} | {
+PATHS = {source: (request.path,) for source, request in MAIN_REQUESTS.items()} | {
     HEALTH: (HEALTH.path, STALE_PATH),
     NODES: (FIRST_PAGE,),
 }
@@ -188,7 +189,7 @@ PATHS = {source: (source.path,) for source in ALL_SOURCES} | {
 STATUSES = (200, 500, 204, 301, 400, 401, 403, 404, 429, 501)
 
 _DEFAULT = {
-    **{source.path: Reply(404, b"") for source in ALL_SOURCES},
+    **{request.path: Reply(404, b"") for request in MAIN_REQUESTS.values()},
     SELF.path: Reply(
         200,
         self_body({"nomad": {"leader": "true", "leader_addr": "l"}, "raft": {"term": "7", "new": "1"}, "client": {}}),

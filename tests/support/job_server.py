@@ -11,6 +11,7 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Session
 
 RECORDING = Path(__file__).parent.parent / "job_recordings" / "1.11.3-one-read.json"
 
@@ -39,7 +40,7 @@ def read_recording(**options):
         return json_reply(response["body"], response["index"])
 
     now = Instant(recording["time"], 0.0)
-    return read_jobs(JobOptions(**options), send, lambda: now, 10.0, None), now.wall
+    return read_jobs(Session(send, lambda: now, 10.0), JobOptions(**options), None), now.wall
 
 
 class JobServer:
@@ -126,7 +127,7 @@ class JobServer:
         """Let ``after`` seconds pass, read the jobs, and return the outcome."""
         self.now += after
         self.requests = []
-        outcome = read_jobs(JobOptions(**options), self.send, lambda: self.now, 10.0, self.previous)
+        outcome = read_jobs(Session(self.send, lambda: self.now, 10.0), JobOptions(**options), self.previous)
         if not isinstance(outcome, Failure):
             self.previous = outcome
         return outcome

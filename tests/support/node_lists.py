@@ -9,7 +9,7 @@ from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.web.site import Site

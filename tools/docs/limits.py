@@ -24,11 +24,12 @@ from nomad_exporter.nodes.read.history import HISTORIES_LIMIT
 from nomad_exporter.nomad import raft_configuration, stats
 from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, sockets
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
-from nomad_exporter.nomad.sources import Source, agent_self, autopilot, format_size, health, members
+from nomad_exporter.nomad.session import Request
+from nomad_exporter.nomad.sources import agent_self, autopilot, format_size, health, members
 from nomad_exporter.schedule import timetable
 from nomad_exporter.server import connection_limit, protocol
 from nomad_exporter.web import management, responder
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,11 +47,11 @@ _TOO_LARGE = "the poll fails with `too_large`"
 _PROTOCOL = "the poll fails with `protocol`"
 
 
-def _body_limit(source: Source[Any]) -> Limit:
-    subject = f"body of a response to `{source.path}`"
-    if source.accepts_gzip:
+def _body_limit(request: Request[Any]) -> Limit:
+    subject = f"body of a response to `{request.path}`"
+    if request.accepts_gzip:
         subject += ", before and after decompression"
-    return Limit(subject, format_size(source.body_limit), _TOO_LARGE)
+    return Limit(subject, format_size(request.body_limit), _TOO_LARGE)
 
 
 LIMITS = (
@@ -61,7 +62,7 @@ LIMITS = (
         "the file is refused; divide the agents among several exporters",
     ),
     Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
-    *(_body_limit(source) for source in ALL_SOURCES),
+    *(_body_limit(MAIN_REQUESTS[source]) for source in ALL_SOURCES),
     Limit(
         "size of the headers and framing of a response from Nomad",
         format_size(exchange.OVERHEAD_BYTES),

@@ -25,7 +25,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.sources import HEALTH, SELF, Source
+from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 
 LEADER_SECONDS = 1.0
 """The maximum time for finding the leader of a server among the other agents of the configuration."""
@@ -39,7 +39,11 @@ followers have stored that entry.
 
 
 def poll_agents(
-    agents: Collection[Agent], configured: Iterable[Agent], sources: Collection[Source[Any]], seconds: float, warn: Warn
+    agents: Collection[Agent],
+    configured: Iterable[Agent],
+    sources: Collection[AgentSource[Any]],
+    seconds: float,
+    warn: Warn,
 ) -> Sequence[Snapshot]:
     """Poll the ``sources`` of the ``agents`` within ``seconds``, and return a snapshot of each polled agent.
 
@@ -82,7 +86,7 @@ class Collector:
         """Return the snapshot of each agent, in the order in which the agents were first polled."""
         return [entry.snapshot for entry in self._store.entries()]
 
-    def poll(self, agents: Collection[Agent], sources: Collection[Source[Any]], seconds: float) -> None:
+    def poll(self, agents: Collection[Agent], sources: Collection[AgentSource[Any]], seconds: float) -> None:
         """Poll the ``sources`` of the ``agents`` once within ``seconds``, and record the readings."""
         if not agents:
             return
@@ -94,7 +98,7 @@ class Collector:
         for source in sources:
             self._record(source, readings)
 
-    def _record(self, source: Source[Any], readings: Mapping[Agent, Readings]) -> None:
+    def _record(self, source: AgentSource[Any], readings: Mapping[Agent, Readings]) -> None:
         """Record the readings of one source in the order in which their polls began, but known leaders last.
 
         The store compares a follower with the newest recorded answer of its leader. That must be the answer of an

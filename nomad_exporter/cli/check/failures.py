@@ -9,7 +9,7 @@ from itertools import islice
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
-from nomad_exporter.cli.check.polls import NOT_POLLED, is_cut_short
+from nomad_exporter.cli.check.polls import NOT_POLLED
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
@@ -60,7 +60,7 @@ def find_failures(snapshots: Iterable[Snapshot]) -> Failures:
         failures = failures_of(snapshot)
         if not failures:
             continue
-        if Role.SERVER in snapshot.known_roles and any(map(is_cut_short, failures)):
+        if Role.SERVER in snapshot.known_roles and any(failure.is_cut_short for failure in failures):
             has_server_cut_short = True
         names_by_failure[in_brackets(failures[0])].append(snapshot.agent.name)
         for failure in failures:
@@ -109,4 +109,4 @@ def with_remedy_for_failures(verdict: Verdict, failures: Sequence[Failure]) -> V
 
 def is_lack_of_time(failure: Failure) -> bool:
     """Return whether a poll has failed only because the check ran out of time."""
-    return failure == NOT_POLLED or is_cut_short(failure)
+    return failure == NOT_POLLED or failure.is_cut_short

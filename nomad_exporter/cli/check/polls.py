@@ -25,7 +25,7 @@ from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
-from nomad_exporter.nomad.sources import Source
+from nomad_exporter.nomad.sources import AgentSource, Source
 
 MAX_THREADS = 1000
 
@@ -35,22 +35,19 @@ GRACE_SECONDS = 0.1
 NOT_POLLED = Failure(FailureReason.INTERNAL, "not polled: the time of the check was used up by other agents")
 """The failure of a poll that never began."""
 
-CUT_SHORT = Failure(FailureReason.INTERNAL, "the check had too little time left to wait for a response")
+CUT_SHORT = Failure(
+    FailureReason.INTERNAL, "the check had too little time left to wait for a response", is_cut_short=True
+)
 """The failure of a poll that timed out before the agent had a fair time to respond."""
 
-Readings = Mapping[Source[Any], Reading[Any]]
+Readings = Mapping[AgentSource[Any], Reading[Any]]
 """The readings of one agent in one round, by source."""
 
 _log = logs.get_logger(__name__)
 
 
-def is_cut_short(failure: Failure) -> bool:
-    """Return whether the failure is ``CUT_SHORT``, with or without a partial response."""
-    return failure.detail == CUT_SHORT.detail
-
-
 def poll_once(
-    wires: Mapping[Agent, Wire], sources: Collection[Source[Any]], clock: Clock, seconds: float, budget: Budget
+    wires: Mapping[Agent, Wire], sources: Collection[AgentSource[Any]], clock: Clock, seconds: float, budget: Budget
 ) -> Mapping[Agent, Readings]:
     """Poll each agent once for those of the ``sources`` that apply to it, and return the readings. Raises nothing.
 
@@ -88,7 +85,7 @@ class _AgentPolls:
     """The polls of one agent in one round. Several threads share the object, and one of them claims each source."""
 
     def __init__(
-        self, agent: Agent, wire: Wire, sources: Collection[Source[Any]], clock: Clock, budget: Budget
+        self, agent: Agent, wire: Wire, sources: Collection[AgentSource[Any]], clock: Clock, budget: Budget
     ) -> None:
         self._agent = agent
         self._wire = wire
@@ -97,7 +94,7 @@ class _AgentPolls:
         self._budget = budget
         self._lock = threading.Lock()
         self._claims: dict[Source[Any], _Claim] = {}
-        self._readings: dict[Source[Any], Reading[Any]] = {}
+        self._readings: dict[AgentSource[Any], Reading[Any]] = {}
         self.initial_sources = sources_to_poll(Snapshot(agent), sources)
         """The sources that can be polled before the role of the agent is known."""
 
@@ -114,7 +111,7 @@ class _AgentPolls:
             with self._lock:
                 self._readings[source] = self._excuse_unfair_timeout(reading)
 
-    def _claim(self, timeout: float) -> Source[Any] | None:
+    def _claim(self, timeout: float) -> AgentSource[Any] | None:
         """Claim the next source for a poll of ``timeout`` seconds. Return None if no source is left."""
         with self._lock:
             for source in self._applicable_sources():
@@ -123,7 +120,7 @@ class _AgentPolls:
                     return source
             return None
 
-    def _applicable_sources(self) -> tuple[Source[Any], ...]:
+    def _applicable_sources(self) -> tuple[AgentSource[Any], ...]:
         """Return the sources that apply to the agent, as far as the readings of this round show its role and health."""
         snapshot = Snapshot(self._agent)
         for source in self._sources:
@@ -140,7 +137,7 @@ class _AgentPolls:
                     readings[source] = self._missed_reading(source, began, seconds)
             return readings
 
-    def _missed_reading(self, source: Source[Any], began: Instant, seconds: float) -> Reading[Any]:
+    def _missed_reading(self, source: AgentSource[Any], began: Instant, seconds: float) -> Reading[Any]:
         if source not in self._claims:
             return Reading(source, NOT_POLLED, began, seconds)
         timeout = Failure(FailureReason.TIMEOUT, f"no complete response within {durations.text(seconds)}")
@@ -165,7 +162,7 @@ class _AgentPolls:
         return reading
 
 
-def _poll_safely(source: Source[Any], wire: Wire, clock: Clock, timeout: float) -> Reading[Any]:
+def _poll_safely(source: AgentSource[Any], wire: Wire, clock: Clock, timeout: float) -> Reading[Any]:
     """Poll a source once. Return an internal error as a failed reading, too."""
     began = clock()
     try:

@@ -23,7 +23,7 @@ from nomad_exporter.cli.check.failures import (
 )
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.nomad.agent import Agent, shared_names
-from nomad_exporter.nomad.sources import HEALTH, Source, enabled_sources
+from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
 from nomad_exporter.verdicts.details import NOMAD_HEALTH
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.live import failed_poll_verdict, is_answered_by_another
@@ -35,7 +35,7 @@ from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 _BEFORE_ANY_POLL = Instant(float("-inf"), float("-inf"))
 
 
-def required_sources(question: str, thresholds: Thresholds) -> tuple[Source[Any], ...]:
+def required_sources(question: str, thresholds: Thresholds) -> tuple[AgentSource[Any], ...]:
     """Return the sources to poll for a question."""
     enabled = enabled_sources(autopilot=thresholds.autopilot)
     return tuple(source for source in enabled if source is HEALTH or question in source.verdicts)

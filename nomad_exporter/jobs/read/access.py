@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.endpoints.deployments import access_request
-from nomad_exporter.jobs.read.session import Session, is_denied
+from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
 
 RECHECK_SECONDS = 300.0
@@ -25,7 +25,7 @@ class Access(NamedTuple):
     checked: Instant
 
 
-def check_access(session: Session, namespaces: Collection[str], previous: Mapping[str, Access]) -> dict[str, Access]:
+def check_access(session: JobSession, namespaces: Collection[str], previous: Mapping[str, Access]) -> dict[str, Access]:
     """Return the access to each namespace. Leave out a namespace that could never be checked."""
     access = {namespace: previous[namespace] for namespace in namespaces if namespace in previous}
     unchecked = [namespace for namespace in namespaces if namespace not in access]

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from nomad_exporter.jobs.read.access import Access, check_access
 from nomad_exporter.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.jobs.read.endpoints.evaluations import PLACEMENT_REASONS, PlacementReasons
-from nomad_exporter.jobs.read.session import Session, is_token_at_fault
+from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure
 
 _DENIAL_REMEDY = (
@@ -37,7 +37,7 @@ class Details:
 
 
 def read_details(
-    session: Session, namespaces: Collection[str], previous: Details, *, is_anything_queued: bool
+    session: JobSession, namespaces: Collection[str], previous: Details, *, is_anything_queued: bool
 ) -> Details | Failure:
     """Read the details about the jobs in these namespaces, as far as the token allows.
 
@@ -62,7 +62,7 @@ def read_details(
 
 
 def _read_deployments(
-    session: Session, index: int | None, namespaces: frozenset[str], previous: Deployments
+    session: JobSession, index: int | None, namespaces: frozenset[str], previous: Deployments
 ) -> Deployments | Failure:
     now = session.began.wall
     is_unchanged = index is not None and index == previous.index and namespaces == previous.namespaces
@@ -71,7 +71,7 @@ def _read_deployments(
     return session.get(deployments_request(namespaces, previous, now))
 
 
-def _read_placement_reasons(session: Session) -> PlacementReasons:
+def _read_placement_reasons(session: JobSession) -> PlacementReasons:
     """Return the reasons, or none after a failure. The counts alone still show that allocations are queued."""
     reasons = session.get(PLACEMENT_REASONS)
     if isinstance(reasons, Failure):

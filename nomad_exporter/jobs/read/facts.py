@@ -12,7 +12,7 @@ from msgspec import Struct
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import JobKey
-from nomad_exporter.jobs.read.session import Request, Session, is_denied
+from nomad_exporter.jobs.read.session import JobRequest, JobSession, is_denied
 from nomad_exporter.nomad.failures import Failure
 
 T = TypeVar("T")
@@ -29,7 +29,7 @@ def _never(_value: Any, _seconds: float) -> bool:
 class Topic(Generic[T]):
     """A kind of fact about a job, and when such a fact must be read again."""
 
-    request: Callable[[ListedJob], Request[T]]
+    request: Callable[[ListedJob], JobRequest[T]]
     revision: Callable[[ListedJob], int]
     """Returns the Raft index in the list of jobs that moves when the fact changes."""
     is_unsettled: Callable[[T, float], bool] = _never
@@ -69,7 +69,7 @@ class Facts(Generic[T]):
 NO_FACTS: Facts[Any] = Facts({})
 
 
-def read_missing_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
+def read_missing_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
     """Return the facts about these jobs. Request those that ``previous`` lacks, as far as the session allows."""
     kept = {}
     missing = []
@@ -89,7 +89,7 @@ def read_missing_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJ
     return _request(session, topic, sorted(missing, key=urgency), known)
 
 
-def refresh_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
+def refresh_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], facts: Facts[T]) -> Facts[T]:
     """Request again the oldest facts, the unsettled facts and those that have failed, as far as the session allows."""
 
     def last_read(job: ListedJob) -> float:
@@ -115,7 +115,7 @@ def refresh_facts(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], 
     return _request(session, topic, in_order, facts)
 
 
-def _request(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
+def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], known: Facts[T]) -> Facts[T]:
     """Return the ``known`` facts, updated with the answers about as many of the ``jobs`` as the session allows."""
     if not jobs:
         return known
@@ -137,13 +137,16 @@ def _request(session: Session, topic: Topic[T], jobs: Sequence[ListedJob], known
         new = _after_request(old, topic.revision(job), outcome, session.began)
         facts[job.key] = new
         has_changed = has_changed or old is None or old.value != new.value
-    allowed = {key: fact for key, fact in facts.items() if key.namespace not in denied} if denied else facts
+    allowed = facts
+    if denied:
+        allowed = {key: fact for key, fact in facts.items() if key.namespace not in denied}
     has_changed = has_changed or len(allowed) != len(facts)
     return Facts(allowed, frozenset(denied), has_changed, frozenset(requested))
 
 
 def _after_request(old: Fact[T] | None, revision: int, outcome: T | Failure, now: Instant) -> Fact[T]:
     """Return the fact after a request. A failure keeps the ``old`` value, which is about the same revision."""
-    if old is None:
-        return Fact(revision, None if isinstance(outcome, Failure) else outcome, now, now)
-    return Fact(revision, old.value if isinstance(outcome, Failure) else outcome, old.first_read, now)
+    first_read = old.first_read if old else now
+    if isinstance(outcome, Failure):
+        return Fact(revision, old.value if old else None, first_read, now)
+    return Fact(revision, outcome, first_read, now)

@@ -1,19 +1,18 @@
-"""The session: sends the requests of one read of jobs, with the right token, and under one deadline."""
+"""The requests of one read of jobs: which token they have, and how many of them a read may send."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
-from typing import Generic, TypeVar
+from typing import TypeVar
 
-from nomad_exporter.base.clock import Clock
 from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.reply import Reply, Send
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import NoLeader, Request, Session
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.nomad.sources.source import NoLeader, read_reply
 from nomad_exporter.regions.headers import has_leader
 
 T = TypeVar("T")
@@ -27,7 +26,7 @@ MAX_SINGLE_REQUESTS = 2000
 _RESERVED_SHARE = 0.25
 """The share of the timeout in which no single request begins, so that a slow server leaves no request unfinished."""
 
-_NO_TIME_LEFT = Failure(
+_OUT_OF_TIME = Failure(
     FailureReason.TIMEOUT,
     "no time left to read all jobs",
     remedy="Check the load of the server and of the exporter. If --poll.jobs-interval is below 30s, raise it, because "
@@ -38,40 +37,35 @@ _AFFECTS_ONE_REQUEST = (FailureReason.STATUS, FailureReason.DECODE, FailureReaso
 """The failures after which a request about another job can still succeed."""
 
 
-@dataclass(frozen=True, slots=True)
-class Request(Generic[T]):
-    """A GET request, the capability that it needs, and the decoding of its reply."""
+@dataclass(frozen=True, eq=False)
+class JobRequest(Request[T]):
+    """A request about jobs, and the capability that it needs. Its path must have a query."""
 
-    path: str
-    """The path with its query, which must not be empty."""
     capability: Capability
-    decode: Callable[[Reply], T]
-    statuses: tuple[int, ...] = (200,)
-    is_long: bool = False
-    """Whether the response can be a long list, which is worth compressing."""
+    _: KW_ONLY
+    body_limit: int = BODY_LIMIT
+    out_of_time: Failure = _OUT_OF_TIME
 
 
-class Session:
-    """The requests of one read, which may take ``seconds`` together.
+class JobSession:
+    """Sends the requests of one read of jobs through a ``Session``.
 
     If there is a jobs token, every request has the jobs token. If that token fails, a request for the list or for
     counts is repeated with the usual token, whose policy may still be that of an earlier release.
     """
 
-    def __init__(self, send: Send, clock: Clock, seconds: float, options: JobOptions) -> None:
-        self._send = send
-        self._clock = clock
-        self._seconds = seconds
+    def __init__(self, session: Session, options: JobOptions) -> None:
+        self._session = session
         self._single_requests = 0
         self._is_interrupted = False
         self._stale = "&stale" if options.allows_stale else ""
         self.has_jobs_token = options.has_jobs_token
-        self.began = clock()
+        self.began = session.began
         self.failure: Failure | None = None
         """The first failure that has left a gap in the answer."""
         self._needs_usual_token: set[Capability] = set()
 
-    def get(self, request: Request[T]) -> T | Failure:
+    def get(self, request: JobRequest[T]) -> T | Failure:
         """Send a request, and return its decoded reply. The reply of a server without a leader is a failure."""
         if not self.has_jobs_token or request.capability in self._needs_usual_token:
             return self._get(request, with_jobs_token=False)
@@ -90,9 +84,9 @@ class Session:
         """Whether this read may send another request about a single job or namespace."""
         if self._is_interrupted or self._single_requests >= MAX_SINGLE_REQUESTS:
             return False
-        return self._remaining() > self._seconds * _RESERVED_SHARE
+        return self._session.seconds_left > self._session.timeout * _RESERVED_SHARE
 
-    def get_single(self, request: Request[T]) -> T | Failure:
+    def get_single(self, request: JobRequest[T]) -> T | Failure:
         """Send a request about a single job or namespace. Report any failure except a denial."""
         self._single_requests += 1
         outcome = self.get(request)
@@ -107,23 +101,9 @@ class Session:
         if self.failure is None:
             self.failure = replace(failure, has_partial_response=True)
 
-    def _get(self, request: Request[T], *, with_jobs_token: bool) -> T | Failure:
-        seconds = self._remaining()
-        if seconds <= 0:
-            return _NO_TIME_LEFT
-        reply = self._send(
-            request.path + self._stale,
-            seconds,
-            BODY_LIMIT,
-            accepts_gzip=request.is_long,
-            with_jobs_token=with_jobs_token,
-        )
-        if isinstance(reply, Failure):
-            return reply
-        return read_reply(reply, partial(_decode_current, request.decode), request.statuses)
-
-    def _remaining(self) -> float:
-        return self._seconds - self._clock().since(self.began)
+    def _get(self, request: JobRequest[T], *, with_jobs_token: bool) -> T | Failure:
+        complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
+        return self._session.get(complete, with_jobs_token=with_jobs_token)
 
 
 def is_denied(outcome: object) -> bool:

@@ -1,29 +1,41 @@
-"""The source ``jobs``: one read of a region's jobs, which asks only for what has changed since the previous read."""
+"""One read of a region's jobs, which asks only for what has changed since the previous read.
+
+No single endpoint of Nomad says whether a job runs as it should, so a read joins these requests:
+
+- ``/v1/jobs`` gives all jobs and periodic runs, with their summaries. It is read if its index has moved, and every ten
+  minutes.
+- ``/v1/job/ID/scale`` gives the wanted and the running allocations. It is read for each service or system job that has
+  changed, or has new allocations of undecided health. Each read also refreshes the 20 oldest answers.
+- ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
+  moved. Every five minutes, a request for each namespace shows where the token has ``read-job``.
+- ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
+- ``/v1/job/ID`` gives the schedule. It is read for each periodic job whose specification has changed.
+- ``/v1/job/ID/allocations`` says how and when a batch job or a run has ended. It is read once, if the summary does not
+  show the result, or if the run may have blocked later launches through ``prohibit_overlap``.
+- ``/v1/allocations`` gives the nodes on which a system job has failed. It is read if the job has changed, and has ever
+  had a failure.
+
+Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
 from itertools import chain
-from typing import NoReturn
 
-from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.base.clock import Clock
 from nomad_exporter.jobs.read.assembly import Answers, Memory, assemble
 from nomad_exporter.jobs.read.details import Details, read_details
-from nomad_exporter.jobs.read.endpoints.job_list import PATH, JobList, read_job_list
+from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
 from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.read.session import BODY_LIMIT, Session, is_denied
+from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.reply import Reply, Send
-from nomad_exporter.nomad.sources.source import Poll, Source
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
 
-__all__ = ["JOBS", "OBSTACLES", "JobOptions", "jobs_poll", "read_jobs"]
+__all__ = ["OBSTACLES", "JobOptions", "read_jobs"]
 
 OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
@@ -51,15 +63,8 @@ _SCALING_DENIED = Failure(
 )
 
 
-def jobs_poll(server: Snapshot, options: JobOptions) -> Poll[Jobs]:
-    """Return the function that reads the jobs from a server, with the server's version and its tokens."""
-    answer = server.server_answer
-    has_jobs_token = answer is not None and server.agent.credentials.jobs_token_file is not None
-    return partial(read_jobs, replace(options, version=answer.version if answer else "", has_jobs_token=has_jobs_token))
-
-
-def read_jobs(options: JobOptions, send: Send, clock: Clock, seconds: float, previous: Jobs | None) -> Jobs | Failure:
-    """Read the jobs of a region within ``seconds``.
+def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> Jobs | Failure:
+    """Read the jobs of a region.
 
     If the time or the number of requests runs out, the remaining jobs count as not read. The next read goes on with
     these jobs.
@@ -67,25 +72,25 @@ def read_jobs(options: JobOptions, send: Send, clock: Clock, seconds: float, pre
     before: Memory = previous.memory if previous and previous.memory else Memory()
     if _is_too_old(options.version):
         return _blocked_by(Obstacle.VERSION, options, before)
-    session = Session(send, clock, seconds, options)
-    job_list = read_job_list(session, options.meta_keys, before.answers.job_list if before.answers else None)
+    job_session = JobSession(session, options)
+    job_list = read_job_list(job_session, options.meta_keys, before.answers.job_list if before.answers else None)
     if isinstance(job_list, Failure):
         if is_denied(job_list) and not job_list.has_foreign_body:
             return _blocked_by(Obstacle.PERMISSION, options, before)
         return job_list
-    answers = _read_rest(session, options, job_list, before.answers)
+    answers = _read_rest(job_session, options, job_list, before.answers)
     if isinstance(answers, Failure):
         return replace(answers, has_partial_response=True)
 
     if job_list.invalid_entries:
-        session.report(Failure(FailureReason.DECODE, f"jobs that cannot be decoded: {job_list.invalid_entries}"))
+        job_session.report(Failure(FailureReason.DECODE, f"jobs that cannot be decoded: {job_list.invalid_entries}"))
     if options.is_required and answers.facts.scales.denied:
-        session.report(_SCALING_DENIED)
-    jobs = assemble(answers, before, session.began.wall)
+        job_session.report(_SCALING_DENIED)
+    jobs = assemble(answers, before, job_session.began.wall)
     return Jobs(
         by_key=jobs,
         namespaces=_denied_capabilities(answers),
-        failure=session.failure,
+        failure=job_session.failure,
         omitted={"jobs": job_list.invalid_entries},
         memory=Memory(answers, jobs),
     )
@@ -104,7 +109,9 @@ def _blocked_by(obstacle: Obstacle, options: JobOptions, before: Memory) -> Jobs
     return Jobs(obstacle=obstacle, memory=before)
 
 
-def _read_rest(session: Session, options: JobOptions, job_list: JobList, before: Answers | None) -> Answers | Failure:
+def _read_rest(
+    session: JobSession, options: JobOptions, job_list: JobList, before: Answers | None
+) -> Answers | Failure:
     """Read what the list does not say about the selected jobs."""
     selected = [job for job in job_list.jobs.values() if options.selects(job.key)]
     namespaces = sorted({job.key.namespace for job in selected})
@@ -130,20 +137,3 @@ def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:
             denied.add(Capability.READ_JOB)
         denied_by_namespace[namespace] = frozenset(denied)
     return denied_by_namespace
-
-
-def _decode_nothing(_: Reply) -> NoReturn:
-    raise ValueError("a single reply does not describe the jobs")
-
-
-JOBS: Source[Jobs] = Source(
-    name="jobs",
-    path=PATH,
-    decode=_decode_nothing,
-    body_limit=BODY_LIMIT,
-    accepts_gzip=True,
-    permission=Capability.LIST_JOBS,
-    role=Role.SERVER,
-    needs_leader=True,
-)
-"""The name under which reads of jobs are counted and logged. ``jobs_poll`` returns the function that sends them."""

@@ -13,7 +13,7 @@ from nomad_exporter.jobs.read.endpoints.specification import schedule_request
 from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
 from nomad_exporter.jobs.read.model import JobKind, Schedule
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
-from nomad_exporter.jobs.read.session import Session
+from nomad_exporter.jobs.read.session import JobSession
 
 SCALE_REFRESHES = 20
 """How many unchanged jobs each read counts again."""
@@ -56,7 +56,7 @@ class JobFacts:
 
 
 def read_job_facts(
-    session: Session, jobs: Sequence[ListedJob], job_list: JobList, details: Details, previous: JobFacts
+    session: JobSession, jobs: Sequence[ListedJob], job_list: JobList, details: Details, previous: JobFacts
 ) -> JobFacts:
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow."""
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]

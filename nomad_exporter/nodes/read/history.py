@@ -68,7 +68,9 @@ def _losses_and_possible_successors(group: Sequence[Node]) -> list[Node]:
     first_loss = min(node.modify_index for node in gone)
     living = [node for node in group if not node.is_silent]
     living.sort(key=lambda node: node.create_index)
-    earlier = [node for node in living if node.create_index < first_loss]
-    later = living[len(earlier) :]
-    # Each loss has at most one successor. So a fleet of thousands that has lost one node costs two requests.
-    return gone + earlier[-len(gone) :] + later
+    joined_before = [node for node in living if node.create_index < first_loss]
+    joined_after = [node for node in living if node.create_index >= first_loss]
+    # A successor can register before the loss. But each loss has at most one successor, so of those nodes only the
+    # newest can matter, one for each loss. A fleet of thousands that has lost one node thus costs two requests.
+    early_successors = joined_before[-len(gone) :]
+    return gone + early_successors + joined_after

@@ -11,16 +11,14 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.base import logs
-from nomad_exporter.base.clock import Clock
 from nomad_exporter.nodes.read.history import HistorySearch, NodeHistory, plan_search
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import DOWN
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.failures import Failure
-from nomad_exporter.nomad.reply import Reply, Send
-from nomad_exporter.nomad.sizes import MIB
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Request, Session
 from nomad_exporter.nomad.sources.node import concerns_only_one_node, node_path
-from nomad_exporter.nomad.sources.source import read_reply
 
 MAX_FAILURES = 5
 """How many reads a failed request may interrupt. After that, the search ends with the histories that it has found."""
@@ -64,43 +62,36 @@ def decode_history(reply: Reply) -> NodeHistory:
     )
 
 
-def read_nodes(send: Send, clock: Clock, seconds: float, previous: Nodes | None) -> Nodes | Failure:
+def read_nodes(session: Session, previous: Nodes | None) -> Nodes | Failure:
     """Read the list of nodes, and go on with the search for histories that the first list has begun.
 
     The list is returned even if the search fails or needs more time.
     """
-    began = clock()
-    nodes = NODES.poll(send, clock, seconds, previous)
+    nodes = read_node_list(session, previous)
     if isinstance(nodes, Failure):
         return nodes
     search = previous.history if previous else plan_search(nodes.listed)
     if search.pending:
-        search = _continue_search(search, send, clock, seconds - clock().since(began))
+        search = _continue_search(search, session)
     if search is nodes.history:
         return nodes
     return replace(nodes, history=search)
 
 
-def _continue_search(search: HistorySearch, send: Send, clock: Clock, seconds: float) -> HistorySearch:
-    """Look up the pending nodes. Stop after half of ``seconds``, so that the last request has time to succeed."""
-    began = clock()
+def _continue_search(search: HistorySearch, session: Session) -> HistorySearch:
+    """Look up the pending nodes. Stop after half of the time that is left, so that the last request can succeed."""
+    reserved_seconds = session.seconds_left / 2
+    session.request_timeout = reserved_seconds
     pending = deque(search.pending)
     found = dict(search.found)
-    while pending and clock().since(began) < seconds / 2:
-        history = _look_up(pending[0], send, seconds / 2)
+    while pending and session.seconds_left > reserved_seconds:
+        history = session.get(Request(node_path(pending[0]), decode_history))
         if isinstance(history, NodeHistory):
             found[pending[0]] = history
         elif not concerns_only_one_node(history):
             return _after_failure(HistorySearch(tuple(pending), found, search.failures + 1), history)
         pending.popleft()
     return HistorySearch(tuple(pending), found, search.failures)
-
-
-def _look_up(node_id: str, send: Send, seconds: float) -> NodeHistory | Failure:
-    reply = send(node_path(node_id), seconds, MIB)
-    if isinstance(reply, Failure):
-        return reply
-    return read_reply(reply, decode_history, statuses=(200,))
 
 
 def _after_failure(search: HistorySearch, failure: Failure) -> HistorySearch:

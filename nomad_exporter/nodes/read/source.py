@@ -1,24 +1,21 @@
-"""The source ``nodes``: the requests for the list of nodes, and the decoding of its pages."""
+"""The requests for the list of nodes, and the decoding of its pages."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 from urllib.parse import quote
 
 import msgspec
 from msgspec.json import Decoder
 
-from nomad_exporter.base.clock import Clock
 from nomad_exporter.nodes.read.decoding import decode_node
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.decoding import LenientDecoder
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import NoLeader, Request, Session, TooMany
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.nomad.sources.source import Get, NoLeader, Source, TooMany
 from nomad_exporter.regions.headers import decode_index, has_leader
 
 NODES_LIMIT = 20_000
@@ -65,34 +62,58 @@ def _decode_list(reply: Reply) -> Nodes:
     )
 
 
-_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to read all nodes")
+NODE_LIST = Request(
+    PATH,
+    decode,
+    body_limit=16 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
+    accepts_gzip=True,
+    out_of_time=Failure(FailureReason.TIMEOUT, "no time left to read all nodes"),
+)
+"""What the requests for all pages have in common. Each page adds its own query."""
+
+_WITH_OR_WITHOUT_LEADER = replace(NODE_LIST, decode=_decode_list)
 _TOO_MANY = Failure(FailureReason.TOO_LARGE, f"more than {NODES_LIMIT} nodes")
 
 
-def _request(get: Get[Nodes], clock: Clock, seconds: float, previous: Nodes | None, query: str = "") -> Nodes | Failure:
+def read_node_list(session: Session, previous: Nodes | None) -> Nodes | Failure:
+    """Return all nodes. Return the ``previous`` answer if its index shows that nothing has changed."""
+    return _read_pages(session, NODE_LIST, previous=previous)
+
+
+def read_matching_nodes(expression: str, session: Session) -> Nodes | Failure:
+    """Return the nodes that match a filter expression, even from a server without a leader.
+
+    An empty expression matches all nodes.
+    """
+    query = f"&filter={quote(expression, safe='')}" if expression else ""
+    return _read_pages(session, _WITH_OR_WITHOUT_LEADER, query=query)
+
+
+def read_nodes_index(session: Session) -> Nodes | Failure:
+    """Return the index of the list and whether there is a leader, without the nodes."""
+    # Every version of Nomad can select nodes by a prefix of the ID, and hardly any node has this prefix.
+    return session.get(replace(_WITH_OR_WITHOUT_LEADER, path=f"{FIRST_PAGE}&prefix=00000000"))
+
+
+def _read_pages(
+    session: Session, request: Request[Nodes], *, query: str = "", previous: Nodes | None = None
+) -> Nodes | Failure:
     """Request the first node. If the index has moved since the ``previous`` answer, also request all other nodes."""
-    began = clock()
-    page = get(FIRST_PAGE + query, seconds)
+    page = session.get(replace(request, path=FIRST_PAGE + query))
     if isinstance(page, Failure):
         return page
     if previous and page.index is not None and page.index == previous.index:
         return previous
     pages = [page]
-    while pages[-1].next_token:
-        remaining = seconds - clock().since(began)
-        page = _request_page(get, pages[-1].next_token, query, remaining)
+    while page.next_token:
+        path = f"{PATH}?stale&per_page={PAGE_SIZE}&next_token={quote(page.next_token, safe='')}{query}"
+        page = session.get(replace(request, path=path))
         if isinstance(page, Failure):
             return replace(page, has_partial_response=True)
         pages.append(page)
         if _is_too_long(pages):
             return _TOO_MANY
     return _join(pages, previous)
-
-
-def _request_page(get: Get[Nodes], token: str, query: str, seconds: float) -> Nodes | Failure:
-    if seconds <= 0:
-        return _NO_TIME_LEFT
-    return get(f"{PATH}?stale&per_page={PAGE_SIZE}&next_token={quote(token, safe='')}{query}", seconds)
 
 
 def _is_too_long(pages: list[Nodes]) -> bool:
@@ -115,30 +136,3 @@ def _join(pages: list[Nodes], previous: Nodes | None) -> Nodes:
         listed = previous.listed
     invalid_fields = tuple(name for page in pages for name in page.invalid_fields)
     return replace(pages[0], listed=listed, next_token="", invalid_fields=invalid_fields)
-
-
-NODES = Source(
-    name="nodes",
-    path=PATH,
-    decode=decode,
-    body_limit=16 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
-    accepts_gzip=True,
-    permission="node:read",
-    role=Role.SERVER,
-    needs_leader=True,
-    requests=_request,
-)
-
-
-# Every version of Nomad can select nodes by a prefix of the ID, and hardly any node has this prefix.
-NODES_INDEX = replace(NODES, path=f"{FIRST_PAGE}&prefix=00000000", decode=_decode_list, requests=None)
-"""The index of the list and whether there is a leader, without the nodes."""
-
-
-def matching_nodes(expression: str) -> Source[Nodes]:
-    """Return the source of the nodes that match a filter expression. An empty expression matches all nodes.
-
-    Unlike ``NODES``, this source also accepts the answer of a server without a leader.
-    """
-    query = f"&filter={quote(expression, safe='')}" if expression else ""
-    return replace(NODES, decode=_decode_list, requests=partial(_request, query=query))

@@ -18,7 +18,7 @@ from nomad_exporter.nomad.raft_configuration import parse_configuration, parse_p
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import decode_member
-from nomad_exporter.nomad.sources.source import Source
+from nomad_exporter.nomad.sources.source import AgentSource
 from nomad_exporter.nomad.stats import Kind, Number, Stat
 
 UNKNOWN_LIMIT = 50
@@ -245,7 +245,7 @@ def _decode_bootstrap_expect(config: _Config, member: Member | None, decoder: Le
     return None
 
 
-SELF = Source(
+SELF = AgentSource(
     name="self",
     path="/v1/agent/self",
     decode=decode,

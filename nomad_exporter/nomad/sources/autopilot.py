@@ -8,8 +8,9 @@ from msgspec.json import Decoder
 from nomad_exporter.nomad.decoding import BOOLEAN, INTEGER, LenientDecoder
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer, Role
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import KIB
-from nomad_exporter.nomad.sources.source import Source, TooMany
+from nomad_exporter.nomad.sources.source import AgentSource
 
 SERVERS_LIMIT = 100
 """Maximum number of servers, which is more than any real region has. A longer answer is rejected."""
@@ -88,7 +89,7 @@ def _name_and_address(server: AutopilotServer) -> tuple[str, str]:
     return server.name, server.address
 
 
-AUTOPILOT = Source(
+AUTOPILOT = AgentSource(
     name="autopilot",
     path="/v1/operator/autopilot/health",
     decode=decode,

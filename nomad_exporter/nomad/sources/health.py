@@ -9,21 +9,19 @@ import msgspec
 from msgspec.json import Decoder
 
 from nomad_exporter.base import durations
-from nomad_exporter.base.clock import Clock
 from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sizes import KIB
-from nomad_exporter.nomad.sources.source import Get, Source
+from nomad_exporter.nomad.sources.source import AgentSource
 
 PATH = "/v1/agent/health"
 STALE_PATH = f"{PATH}?stale"
 
 MESSAGE_LIMIT = 500
 """Maximum length of a check's message, in characters. A longer message is truncated."""
-
-_NO_TIME_LEFT = Failure(FailureReason.TIMEOUT, "no time left to reach the leader", has_partial_response=True)
 
 
 class _Check(msgspec.Struct):
@@ -64,25 +62,23 @@ def encode(checks: Mapping[Role, Check] | Mapping[str, Check]) -> bytes:
     )
 
 
-def _request(get: Get[Health], clock: Clock, seconds: float, _previous: Health | None) -> Health | Failure:
-    """Request the health with ``?stale``. If the agent knows a leader, ask again without it, under one deadline."""
-    # Without a leader, Nomad holds a plain request for five seconds, but responds to ?stale at once. So if the answer
-    # to ?stale is unhealthy, no second request is sent. A healthy answer only shows that the agent knows a leader.
-    # That leader may be dead, which the plain request finds out.
-    began = clock()
-    stale = get(STALE_PATH, seconds)
-    if isinstance(stale, Failure) or not stale.leader_reachable:
-        return stale
-    remaining = seconds - clock().since(began)
-    if remaining <= 0:
-        return _NO_TIME_LEFT
-    plain = get(PATH, remaining)
-    if not isinstance(plain, Failure):
-        return replace(plain, stale=stale.stale)
-    # Blame the leader for a timeout only if it had at least half of the time. Otherwise, the agent itself was slow.
-    if plain.reason is FailureReason.TIMEOUT and remaining >= seconds / 2:
-        return _without_leader(stale.stale, seconds)
-    return replace(plain, has_partial_response=True)
+class _HealthSource(AgentSource[Health]):
+    def poll(self, session: Session) -> Health | Failure:
+        """Request the health with ``?stale``. If the agent knows a leader, ask again without it."""
+        # Without a leader, Nomad holds a plain request for five seconds, but responds to ?stale at once. So if the
+        # answer to ?stale is unhealthy, no second request is sent. A healthy answer only shows that the agent knows a
+        # leader. That leader may be dead, which the plain request finds out.
+        stale = session.get(_STALE)
+        if isinstance(stale, Failure) or not stale.leader_reachable:
+            return stale
+        seconds_for_leader = session.seconds_left
+        plain = session.get(self)
+        if not isinstance(plain, Failure):
+            return replace(plain, stale=stale.stale)
+        # Blame the leader for a timeout only if it had at least half of the time. Otherwise, the agent itself was slow.
+        if plain.reason is FailureReason.TIMEOUT and seconds_for_leader >= session.timeout / 2:
+            return _without_leader(stale.stale, session.timeout)
+        return replace(plain, has_partial_response=True)
 
 
 def _without_leader(stale: HealthAnswer, seconds: float) -> Health:
@@ -91,12 +87,13 @@ def _without_leader(stale: HealthAnswer, seconds: float) -> Health:
     return Health(HealthAnswer(500, {**stale.checks, Role.SERVER: check}), stale, leader_reachable=False)
 
 
-HEALTH = Source(
+HEALTH: AgentSource[Health] = _HealthSource(
     name="health",
     path=PATH,
     decode=decode,
     body_limit=64 * KIB,  # A real answer has less than 1 kB.
     statuses=(200, 500),  # An unhealthy agent answers with status 500.
     verdicts=("ready", "quorum"),
-    requests=_request,
+    out_of_time=Failure(FailureReason.TIMEOUT, "no time left to reach the leader"),
 )
+_STALE = replace(HEALTH, path=STALE_PATH)

@@ -10,7 +10,7 @@ from msgspec.json import Decoder
 from nomad_exporter.base.text import printable
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import KIB
-from nomad_exporter.nomad.sources.source import Source
+from nomad_exporter.nomad.sources.source import AgentSource
 
 _BODY = Decoder(str)
 
@@ -31,4 +31,4 @@ def decode(reply: Reply) -> Leader:
 
 
 # Without ?stale, Nomad holds the request for five seconds if there is no leader.
-LEADER = Source(name="leader", path="/v1/status/leader?stale", decode=decode, body_limit=4 * KIB)
+LEADER = AgentSource(name="leader", path="/v1/status/leader?stale", decode=decode, body_limit=4 * KIB)

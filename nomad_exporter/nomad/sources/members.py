@@ -9,8 +9,9 @@ from nomad_exporter.nomad.agent import join_host_port
 from nomad_exporter.nomad.decoding import INTEGER, OBJECT, LenientDecoder
 from nomad_exporter.nomad.models import MEMBER_STATUSES, Member, Members, Role
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.nomad.sources.source import Source, TooMany
+from nomad_exporter.nomad.sources.source import AgentSource
 
 MEMBERS_LIMIT = 500
 """Maximum number of members that are kept. A large federation has about a hundred servers."""
@@ -111,7 +112,7 @@ def _rpc_address(host: str, port: str) -> str:
     return join_host_port(host, port)
 
 
-MEMBERS = Source(
+MEMBERS = AgentSource(
     name="members",
     path="/v1/agent/members",
     decode=decode,

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from urllib.parse import quote
 
 import msgspec
@@ -12,7 +11,7 @@ from msgspec.json import Decoder
 from nomad_exporter.nomad.agent import Address, Scheme, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
-from nomad_exporter.nomad.sources.source import Source
+from nomad_exporter.nomad.session import Request, Session
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,8 +22,6 @@ class NodeDetails:
     """The address of the node's HTTP API, or None if the node advertises no usable address."""
     status_updated: float = 0.0
     """When the node's status last changed, in Unix time."""
-    invalid_fields: tuple[str, ...] = ()
-    omitted: Mapping[str, int] = field(default_factory=dict)
 
 
 class _Body(msgspec.Struct):
@@ -42,9 +39,9 @@ def _decode(reply: Reply) -> NodeDetails:
     return NodeDetails(advertised_address(scheme, node.address), node.status_updated)
 
 
-def node_details(node_id: str) -> Source[NodeDetails]:
-    """Return the source of one node."""
-    return Source(name="node", path=node_path(node_id), decode=_decode)
+def read_node_details(node_id: str, session: Session) -> NodeDetails | Failure:
+    """Request the details of one node."""
+    return session.get(Request(node_path(node_id), _decode))
 
 
 def node_path(node_id: str) -> str:

@@ -9,9 +9,10 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import is_printable
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import KIB
 from nomad_exporter.nomad.sources.members import REGIONS_LIMIT
-from nomad_exporter.nomad.sources.source import Source, TooMany
+from nomad_exporter.nomad.sources.source import AgentSource
 
 _BODY = Decoder(set[str])
 
@@ -38,4 +39,4 @@ def decode(reply: Reply) -> Regions:
     return Regions(tuple(sorted(names)))
 
 
-REGIONS = Source(name="regions", path="/v1/regions", decode=decode, body_limit=32 * KIB)
+REGIONS = AgentSource(name="regions", path="/v1/regions", decode=decode, body_limit=32 * KIB)

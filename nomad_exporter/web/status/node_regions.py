@@ -9,7 +9,7 @@ from enum import StrEnum
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nodes.judge.conditions import MISSING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.verdicts.cluster import ClusterState

@@ -12,6 +12,7 @@ from nomad_exporter.app.subjects import subjects
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.regions.listing import Listing
 from tests.support.answers import AGENT
@@ -69,8 +70,8 @@ def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing):
     snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
     listed_at = snapshot.last_poll_ended + -age
     nodes_subject, jobs_subject = subjects(CONFIG, find_nodes=lambda _: listing)
-    listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER)
+    listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER, None)
 
-    jobs = jobs_subject.requests(snapshot)(server.send, lambda: server.now, 10.0, None)
+    jobs = jobs_subject.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)
 
     assert [job.missing_nodes for job in jobs.by_key.values()] == [missing]

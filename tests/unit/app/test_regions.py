@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
 from nomad_exporter.config.model import build_config
-from nomad_exporter.nodes.read.source import FIRST_PAGE, NODES
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST
 from nomad_exporter.nomad.sources import HEALTH
 from tests.simulation.history import History
 from tests.simulation.scene import Scene
@@ -97,7 +97,7 @@ def test_region_without_monitored_servers_is_no_longer_read_or_exported(requests
     scene.exporter.kill()
 
     assert lines == []
-    assert [path for path in requests if path.startswith(NODES.path)] == []
+    assert [path for path in requests if path.startswith(NODE_LIST.path)] == []
 
 
 class ServerWithEndlessList(RecordedWire):
@@ -111,7 +111,7 @@ class ServerWithEndlessList(RecordedWire):
         self._closed = threading.Event()
 
     def get(self, path, seconds, body_limit, *, accepts_gzip=False, with_jobs_token=False):
-        if path.startswith(NODES.path):
+        if path.startswith(NODE_LIST.path):
             self._is_listing = True
             assert self._closed.wait(PATIENCE)
         if path == HEALTH.path and self._is_listing:

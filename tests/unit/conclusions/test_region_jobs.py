@@ -8,7 +8,8 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.jobs.judge.region import SWITCHED_OFF
 from nomad_exporter.jobs.read.model import Jobs, Obstacle
-from nomad_exporter.jobs.read.source import JOBS, OBSTACLES
+from nomad_exporter.jobs.read.source import OBSTACLES
+from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason

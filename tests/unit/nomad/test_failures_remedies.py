@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
 
 def test_every_reason_has_a_remedy() -> None:
@@ -15,7 +15,9 @@ def test_every_reason_has_a_remedy() -> None:
 def test_remedy_names_the_permission_of_each_source() -> None:
     remedy = FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
 
-    assert all(f"{source.permission} for {source.path}" in remedy for source in ALL_SOURCES if source.permission)
+    assert all(
+        f"{source.permission} for {MAIN_REQUESTS[source].path}" in remedy for source in ALL_SOURCES if source.permission
+    )
 
 
 def test_expired_certificate_is_to_be_renewed() -> None:

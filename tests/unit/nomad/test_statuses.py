@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, AgentSource, Reply, Source
 from tests.support.answers import recorded
 from tests.support.recordings import situations
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
 every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 
@@ -27,7 +27,7 @@ REJECTED = "token rejected, or without permission"
         pytest.param("2.0.5/acl/agent-read", MEMBERS, f"HTTP 403: {REJECTED}", id="token without node:read"),
     ],
 )
-def test_recorded_token_rejection_is_unauthorized(name: str, source: Source[Any], detail: str) -> None:
+def test_recorded_token_rejection_is_unauthorized(name: str, source: AgentSource[Any], detail: str) -> None:
     assert source.read(recorded(name, source.path)) == Failure(FailureReason.UNAUTHORIZED, detail)
 
 
@@ -96,7 +96,7 @@ def test_only_errors_about_the_token_itself_are_unauthorized(text: str, reason: 
     ],
 )
 def test_status_determines_the_reason(source: Source[Any], reply: Reply, reason: FailureReason, detail: str) -> None:
-    failure = source.read(reply)
+    failure = MAIN_REQUESTS[source].read(reply)
 
     assert isinstance(failure, Failure)
     assert (failure.reason, failure.detail) == (reason, detail)
@@ -160,7 +160,7 @@ gateway_status = pytest.mark.parametrize("status", [502, 503, 504])
     ],
 )
 def test_response_of_a_gateway_is_not_of_nomad(source: Source[Any], status: int, body: bytes) -> None:
-    failure = source.read(Reply(status, body))
+    failure = MAIN_REQUESTS[source].read(Reply(status, body))
 
     assert failure == Failure(FailureReason.GATEWAY, f"HTTP {status}, not from Nomad", status=status)
 
@@ -177,7 +177,9 @@ def test_response_of_a_gateway_is_not_of_nomad(source: Source[Any], status: int,
     ],
 )
 def test_response_of_nomad_under_another_status_is_a_response(source: Source[Any], status: int, body: bytes) -> None:
-    assert source.read(Reply(status, body)) == Failure(FailureReason.STATUS, f"HTTP {status}", status=status)
+    assert MAIN_REQUESTS[source].read(Reply(status, body)) == Failure(
+        FailureReason.STATUS, f"HTTP {status}", status=status
+    )
 
 
 @gateway_status

@@ -18,7 +18,8 @@ from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent, RegionKey, Registration
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
@@ -52,7 +53,7 @@ class CountingWire(ModelTransport):
     def get(
         self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False
     ) -> Reply | Failure:
-        if path.startswith(NODES.path):
+        if path.startswith(NODE_LIST.path):
             self._monitor.requests[self._name] += 1
             self._monitor.during_request()
             fault = self._monitor.faults.get(self._name)

@@ -9,7 +9,7 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.model import NodeNames, Nodes, with_names
 from nomad_exporter.nodes.read.node import Node
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, region_store

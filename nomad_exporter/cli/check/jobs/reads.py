@@ -15,6 +15,7 @@ from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.session import Session
 
 MAX_AGENTS = 3
 """How many agents of a region are asked in turn."""
@@ -73,8 +74,8 @@ class JobReader:
         jobs = previous
         unread_before: int | None = None
         while True:
-            began = self.clock()
-            outcome = read_jobs(options, send, self.clock, min(READ_SECONDS, deadline.since(began)), jobs)
+            session = Session(send, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
+            outcome = read_jobs(session, options, jobs)
             seconds_left = deadline.since(self.clock())
             is_out_of_time = seconds_left < MIN_READ_SECONDS
             if isinstance(outcome, Failure):
@@ -90,7 +91,7 @@ class JobReader:
                 return jobs
             has_stalled = unread_before is not None and unread >= unread_before
             # A read with little time spends all of it on the lists, and gets to no single job.
-            was_too_short = seconds_left < self.clock().since(began)
+            was_too_short = seconds_left < self.clock().since(session.began)
             if is_out_of_time or (has_stalled and was_too_short):
                 return replace(jobs, failure=jobs.failure or OUT_OF_TIME)
             if has_stalled:

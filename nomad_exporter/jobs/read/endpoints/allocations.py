@@ -12,7 +12,7 @@ from msgspec.json import Decoder
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, job_path, shown, to_seconds
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Outcome
-from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 
@@ -39,19 +39,19 @@ class Ending(Struct, frozen=True, gc=False):
     """When its last allocation changed. None if Nomad has collected the allocations as garbage."""
 
 
-def ending_request(job: ListedJob) -> Request[Ending]:
+def ending_request(job: ListedJob) -> JobRequest[Ending]:
     """Return the request for the ending of a batch job or a run."""
     path = job_path(job.namespace, job.id, "/allocations")
     decode = _decode_sysbatch_ending if job.type == "sysbatch" else _decode_batch_ending
-    return Request(path, Capability.READ_JOB, decode, is_long=True)
+    return JobRequest(path, decode, Capability.READ_JOB, accepts_gzip=True)
 
 
-def missing_nodes_request(job: ListedJob) -> Request[Mapping[str, str]]:
+def missing_nodes_request(job: ListedJob) -> JobRequest[Mapping[str, str]]:
     """Return the request for the nodes on which a system job has failed. The answer has their names by their IDs."""
     # Unlike the endpoint of the job, this list can leave out the states of tasks, which are four fifths of its size.
     expression = f'JobID == "{_filter_text(job.id)}"'
     path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
-    return Request(path, Capability.READ_JOB, partial(_decode_missing_nodes, job.create_index), is_long=True)
+    return JobRequest(path, partial(_decode_missing_nodes, job.create_index), Capability.READ_JOB, accepts_gzip=True)
 
 
 def _filter_text(text: str) -> str:

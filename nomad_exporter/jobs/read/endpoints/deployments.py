@@ -15,14 +15,14 @@ from msgspec.structs import replace
 from nomad_exporter.jobs.read.endpoints.fields import Count, Nanoseconds, escape, job_key, to_seconds
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKey
-from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.regions.headers import decode_index
 
 _PATH = "/v1/deployments"
 _NOT_FINISHED = 'Status != "successful" and Status != "cancelled"'
 
-DEPLOYMENTS_INDEX = Request(f"{_PATH}?namespace=*&per_page=1", Capability.READ_JOB, decode_index)
+DEPLOYMENTS_INDEX = JobRequest(f"{_PATH}?namespace=*&per_page=1", decode_index, Capability.READ_JOB)
 """The Raft index of all deployments. The request is denied only if the token has ``read-job`` in no namespace."""
 
 FAILURE_SECONDS = 3600.0
@@ -92,15 +92,15 @@ def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment |
     return deployment
 
 
-def access_request(namespace: str) -> Request[int | None]:
+def access_request(namespace: str) -> JobRequest[int | None]:
     """Return a cheap request that is denied unless the token has ``read-job`` in this namespace."""
-    return Request(f"{_PATH}?namespace={escape(namespace)}&prefix=00000000", Capability.READ_JOB, decode_index)
+    return JobRequest(f"{_PATH}?namespace={escape(namespace)}&prefix=00000000", decode_index, Capability.READ_JOB)
 
 
-def deployments_request(namespaces: frozenset[str], previous: Deployments, now: float) -> Request[Deployments]:
+def deployments_request(namespaces: frozenset[str], previous: Deployments, now: float) -> JobRequest[Deployments]:
     """Return the request for the deployments, which is sent at the Unix time ``now``."""
     path = f"{_PATH}?namespace=*&filter={escape(_NOT_FINISHED)}"
-    return Request(path, Capability.READ_JOB, partial(_decode, namespaces, previous, now), is_long=True)
+    return JobRequest(path, partial(_decode, namespaces, previous, now), Capability.READ_JOB, accepts_gzip=True)
 
 
 class _GroupState(Struct, gc=False, rename="pascal"):

@@ -10,7 +10,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.jobs.read.endpoints.fields import job_key
 from nomad_exporter.jobs.read.model import Capability, JobKey, PlacementReason
-from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 PlacementReasons = Mapping[tuple[JobKey, str], PlacementReason]
@@ -97,4 +97,6 @@ def _of_most_nodes(
     return next((reason for beginning, reason in reasons.items() if text.startswith(beginning)), default)
 
 
-PLACEMENT_REASONS = Request("/v1/evaluations?namespace=*&status=blocked", Capability.READ_JOB, _decode, is_long=True)
+PLACEMENT_REASONS = JobRequest(
+    "/v1/evaluations?namespace=*&status=blocked", _decode, Capability.READ_JOB, accepts_gzip=True
+)

@@ -14,12 +14,12 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, Nanoseconds, escape, job_key, shown, to_seconds
 from nomad_exporter.jobs.read.model import Capability, JobKey, JobKind
-from nomad_exporter.jobs.read.session import BODY_LIMIT, Request, Session
+from nomad_exporter.jobs.read.session import BODY_LIMIT, JobRequest, JobSession
 from nomad_exporter.nomad.decoding import ERRORS, TEXT_LIMIT
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sizes import MIB
-from nomad_exporter.nomad.sources.source import TooMany
 from nomad_exporter.regions.headers import decode_index
 
 JOBS_LIMIT = 20_000
@@ -33,7 +33,7 @@ MAX_LIST_AGE = 600.0
 
 PATH = "/v1/jobs"
 
-_INDEX = Request(f"{PATH}?namespace=*&per_page=1", Capability.LIST_JOBS, decode_index)
+_INDEX = JobRequest(f"{PATH}?namespace=*&per_page=1", decode_index, Capability.LIST_JOBS)
 
 # The list is not read in pages, because Nomad's pages repeat for ever if there are namespaces like team and team-a.
 _WHOLE_LIST = f"{PATH}?namespace=*&filter={escape('Dispatched == false')}"
@@ -110,7 +110,7 @@ class JobList:
     requested: Instant
 
 
-def read_job_list(session: Session, meta_keys: tuple[str, ...], previous: JobList | None) -> JobList | Failure:
+def read_job_list(session: JobSession, meta_keys: tuple[str, ...], previous: JobList | None) -> JobList | Failure:
     """Return the list of jobs. Return the ``previous`` list if its index shows that nothing has changed."""
     if previous and previous.meta_keys == meta_keys and session.began.since(previous.requested) < MAX_LIST_AGE:
         index = session.get(_INDEX)
@@ -118,12 +118,17 @@ def read_job_list(session: Session, meta_keys: tuple[str, ...], previous: JobLis
             return index
         if index is not None and index == previous.index:
             return previous
-    path = f"{_WHOLE_LIST}&meta=true" if meta_keys else _WHOLE_LIST
-    decode = partial(decode_job_list, meta_keys, session.began, previous=previous)
-    outcome = session.get(Request(path, Capability.LIST_JOBS, decode, is_long=True))
+    outcome = session.get(job_list_request(meta_keys, session.began, previous))
     if isinstance(outcome, Failure) and outcome.reason is FailureReason.TOO_LARGE:
         return replace(outcome, remedy=_TOO_LARGE_REMEDY, has_partial_response=True)
     return outcome
+
+
+def job_list_request(meta_keys: tuple[str, ...], requested: Instant, previous: JobList | None) -> JobRequest[JobList]:
+    """Return the request for the whole list."""
+    path = f"{_WHOLE_LIST}&meta=true" if meta_keys else _WHOLE_LIST
+    decode = partial(decode_job_list, meta_keys, requested, previous=previous)
+    return JobRequest(path, decode, Capability.LIST_JOBS, accepts_gzip=True)
 
 
 class _Children(Struct, gc=False, rename="pascal"):

@@ -10,7 +10,7 @@ from msgspec.json import Decoder
 from nomad_exporter.jobs.read.endpoints.fields import ExactCount, Name, job_path
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability
-from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 
@@ -44,10 +44,10 @@ class _Body(Struct, rename="pascal"):
 _BODY = Decoder(_Body)
 
 
-def scale_request(job: ListedJob) -> Request[Scale]:
+def scale_request(job: ListedJob) -> JobRequest[Scale]:
     """Return the request for the counts of a job."""
     path = job_path(job.namespace, job.id, "/scale")
-    return Request(path, Capability.READ_JOB_SCALING, _decode, statuses=(200, 404))
+    return JobRequest(path, _decode, Capability.READ_JOB_SCALING, statuses=(200, 404))
 
 
 def _decode(reply: Reply) -> Scale:

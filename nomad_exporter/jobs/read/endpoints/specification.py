@@ -13,7 +13,7 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.endpoints.fields import Name, job_path
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Schedule
-from nomad_exporter.jobs.read.session import Request
+from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
 
 CRONS_LIMIT = 100
@@ -39,9 +39,11 @@ class _Body(Struct, rename="pascal"):
 _BODY = Decoder(_Body)
 
 
-def schedule_request(job: ListedJob) -> Request[Schedule]:
+def schedule_request(job: ListedJob) -> JobRequest[Schedule]:
     """Return the request for the schedule of a periodic job."""
-    return Request(job_path(job.namespace, job.id), Capability.READ_JOB, partial(_decode, job.id), statuses=(200, 404))
+    return JobRequest(
+        job_path(job.namespace, job.id), partial(_decode, job.id), Capability.READ_JOB, statuses=(200, 404)
+    )
 
 
 def _decode(job_id: str, reply: Reply) -> Schedule:
@@ -65,5 +67,7 @@ def _crons(periodic: _Periodic) -> tuple[str, ...]:
     if periodic.spec_type != "cron":
         return ()
     # Nomad 1.6.2 has added the list Specs. The single Spec still takes precedence.
-    expressions = [periodic.spec] if periodic.spec else periodic.specs or []
+    expressions = periodic.specs or []
+    if periodic.spec:
+        expressions = [periodic.spec]
     return tuple(printable(expression) for expression in expressions)

@@ -7,7 +7,8 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from tests.support.pages import NOW, get, handle, recorded, site_of, store_of
@@ -33,7 +34,7 @@ def lines(page: str, prefix: str) -> list[str]:
 
 def test_recorded_nodes_are_exported() -> None:
     answer = read_nodes("workloads/leader/nodes.json")
-    page = page_with(NODES.read(Reply(200, answer.body, answer.headers)))
+    page = page_with(NODE_LIST.read(Reply(200, answer.body, answer.headers)))
 
     assert [line for line in lines(page, "nomad_node_status") if line.endswith(" 1")] == [
         'nomad_node_status{agent="c1",status="ready"} 1',

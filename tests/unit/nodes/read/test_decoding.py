@@ -8,7 +8,7 @@ import pytest
 
 from nomad_exporter.nodes.read.decoding import DRIVERS_LIMIT
 from nomad_exporter.nodes.read.node import Driver
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nomad.sources import Reply
 
 HEALTHY = {"Detected": True, "Healthy": True, "HealthDescription": "Healthy"}
@@ -18,7 +18,7 @@ UNHEALTHY = {"Detected": True, "Healthy": False, "HealthDescription": "Failed to
 def decode(**fields):
     """Return a node that is down and ineligible, and the invalid fields of its list."""
     body = [{"ID": "1", "Name": "c1", "Status": "down", "SchedulingEligibility": "ineligible", **fields}]
-    answer = NODES.read(Reply(200, json.dumps(body).encode(), {}))
+    answer = NODE_LIST.read(Reply(200, json.dumps(body).encode(), {}))
     return answer.listed[0], answer.invalid_fields
 
 

@@ -11,6 +11,7 @@ from nomad_exporter.nodes.read.history_source import MAX_FAILURES, decode_histor
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nodes.read.source import FIRST_PAGE
 from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources.node import node_path
 from tests.support import recordings
 from tests.support.answers import REFUSED, FakeClock, FakeWire
@@ -83,13 +84,13 @@ def test_search_goes_on_in_the_next_read_and_is_never_repeated():
     clock = FakeClock()
     wire = FakeWire(replies(a=RECORDED, b=RECORDED, c=RECORDED), clock, takes=1.0)
 
-    first = read_nodes(wire.get, clock, 4.0, None)
-    second = read_nodes(wire.get, clock, 4.0, first)
+    first = read_nodes(Session(wire.get, clock, 4.0), None)
+    second = read_nodes(Session(wire.get, clock, 4.0), first)
 
     assert (len(first.listed), first.history.has_result) == (3, False)
     assert second.history.has_result
     assert second.history.found == dict.fromkeys("abc", RECORDED_HISTORY)
-    assert read_nodes(wire.get, clock, 4.0, second) is second
+    assert read_nodes(Session(wire.get, clock, 4.0), second) is second
     assert wire.paths == [FIRST_PAGE, node_path("a"), node_path("b"), FIRST_PAGE, node_path("c"), FIRST_PAGE]
 
 
@@ -101,7 +102,7 @@ def test_search_goes_on_in_the_next_read_and_is_never_repeated():
 def test_node_without_a_history_is_skipped(reply):
     wire = FakeWire(replies(a=reply, b=RECORDED))
 
-    nodes = read_nodes(wire.get, FakeClock(), 4.0, None)
+    nodes = read_nodes(Session(wire.get, FakeClock(), 4.0), None)
 
     assert nodes.history.has_result
     assert nodes.history.found == {"b": RECORDED_HISTORY}
@@ -111,7 +112,7 @@ def test_failed_request_keeps_the_list_and_is_retried_a_few_times(caplog):
     wire = FakeWire(replies(a=RECORDED, b=REFUSED))
     nodes = None
     for _ in range(MAX_FAILURES + 2):
-        nodes = read_nodes(wire.get, FakeClock(), 4.0, nodes)
+        nodes = read_nodes(Session(wire.get, FakeClock(), 4.0), nodes)
         assert len(nodes.listed) == 2
 
     assert wire.paths.count(node_path("b")) == MAX_FAILURES
@@ -120,4 +121,4 @@ def test_failed_request_keeps_the_list_and_is_retried_a_few_times(caplog):
 
 
 def test_failure_of_the_list_is_the_failure_of_the_read():
-    assert read_nodes(FakeWire({FIRST_PAGE: REFUSED}).get, FakeClock(), 4.0, None) == REFUSED
+    assert read_nodes(Session(FakeWire({FIRST_PAGE: REFUSED}).get, FakeClock(), 4.0), None) == REFUSED

@@ -9,8 +9,9 @@ import pytest
 
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.nodes.read.source import FIRST_PAGE, NODES, NODES_LIMIT
+from nomad_exporter.nodes.read.source import FIRST_PAGE, NODE_LIST, NODES_LIMIT, read_node_list
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import Reply
 from tests.support.answers import REFUSED, FakeClock, FakeWire
 from tests.support.recordings import read_nodes
@@ -32,7 +33,7 @@ PAGES = {
 
 
 def poll(wire: FakeWire, previous: Nodes | None = None, seconds: float = 4.0, clock: FakeClock | None = None) -> Any:
-    return NODES.poll(wire.get, clock or FakeClock(), seconds, previous)
+    return read_node_list(Session(wire.get, clock or FakeClock(), seconds), previous)
 
 
 def listing(*nodes: Any) -> Reply:
@@ -40,7 +41,7 @@ def listing(*nodes: Any) -> Reply:
 
 
 def test_recorded_node_has_all_fields() -> None:
-    answer = NODES.read(recorded("workloads/leader/nodes.json"))
+    answer = NODE_LIST.read(recorded("workloads/leader/nodes.json"))
 
     assert isinstance(answer, Nodes)
     assert (answer.index, answer.next_token, answer.invalid_fields) == (73, "", ())
@@ -69,14 +70,14 @@ def test_recorded_node_has_all_fields() -> None:
 
 @pytest.mark.parametrize("index", [b"secret", b"-1", b"1_0", b"\xff", b"9" * 5000], ids=lambda index: repr(index[:6]))
 def test_invalid_index_is_a_failure_that_quotes_nothing(index: bytes) -> None:
-    failure = NODES.read(Reply(200, b"[]", {b"x-nomad-index": index}))
+    failure = NODE_LIST.read(Reply(200, b"[]", {b"x-nomad-index": index}))
 
     assert failure == Failure(FailureReason.DECODE, "header X-Nomad-Index is not a number")
 
 
 @pytest.mark.parametrize(("header", "index"), [(b"", None), (b"0", 0), (b"7 ", 7), (b"%d" % (2**64 - 1), 2**64 - 1)])
 def test_index_is_optional_and_has_64_bits(header: bytes, index: int | None) -> None:
-    answer = NODES.read(Reply(200, b"[]", {b"x-nomad-index": header}))
+    answer = NODE_LIST.read(Reply(200, b"[]", {b"x-nomad-index": header}))
 
     assert isinstance(answer, Nodes)
     assert answer.index == index
@@ -84,7 +85,7 @@ def test_index_is_optional_and_has_64_bits(header: bytes, index: int | None) -> 
 
 def test_pages_are_joined() -> None:
     answer = poll(FakeWire(PAGES))
-    whole = NODES.read(recorded("workloads/leader/nodes.json"))
+    whole = NODE_LIST.read(recorded("workloads/leader/nodes.json"))
 
     assert isinstance(whole, Nodes)
     assert (answer.current, answer.index, answer.next_token) == (whole.current, 73, "")
@@ -147,7 +148,7 @@ def test_too_many_nodes_are_refused() -> None:
 
 @pytest.mark.parametrize("invalid", [{}, 7, {"ID": "2"}, {"ID": "2", "Name": 3}, {"ID": "2", "Name": "x" * 301}])
 def test_invalid_node_loses_only_itself(invalid: Any) -> None:
-    answer = NODES.read(listing({"ID": "1", "Name": "c1"}, invalid))
+    answer = NODE_LIST.read(listing({"ID": "1", "Name": "c1"}, invalid))
 
     assert isinstance(answer, Nodes)
     assert (answer.current, answer.invalid_fields) == ((Node("1", "c1"),), ("[]",))
@@ -155,11 +156,11 @@ def test_invalid_node_loses_only_itself(invalid: Any) -> None:
 
 @pytest.mark.parametrize("body", [b"", b"null", b"{}", b"[", b"<html>"])
 def test_other_bodies_are_failures(body: bytes) -> None:
-    failure = NODES.read(Reply(200, body))
+    failure = NODE_LIST.read(Reply(200, body))
 
     assert isinstance(failure, Failure)
     assert failure.reason is FailureReason.DECODE
 
 
 def test_index_that_is_no_number_is_a_failure() -> None:
-    assert isinstance(NODES.read(Reply(200, b"[]", {b"x-nomad-index": b"x"})), Failure)
+    assert isinstance(NODE_LIST.read(Reply(200, b"[]", {b"x-nomad-index": b"x"})), Failure)

@@ -13,8 +13,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.agents.poller import poll
-from nomad_exporter.nodes.read.source import NODES
+from nomad_exporter.agents.poller import take_reading
+from nomad_exporter.nodes.read.source import NODE_LIST, read_node_list
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.client.compression import GzipDecoder
 from nomad_exporter.nomad.client.errors import TooManyBytes
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -44,7 +45,7 @@ def encoded(body: bytes, encoding: bytes = b"gzip", status_line: bytes = OK) -> 
 def receive(response: bytes, *, accepts_gzip: bool = True) -> Reply | Failure:
     """Return the outcome of a request to an agent that sends these bytes."""
     with scripted(sending(response)) as address, transport(address) as wire:
-        return wire.get(NODES.path, PATIENCE, LIMIT, accepts_gzip=accepts_gzip)
+        return wire.get(NODE_LIST.path, PATIENCE, LIMIT, accepts_gzip=accepts_gzip)
 
 
 def in_chunks_of_one_byte(body: bytes) -> bytes:
@@ -169,7 +170,7 @@ def test_only_the_request_for_the_nodes_asks_for_gzip() -> None:
             connection.sendall(encoded(STREAM))
 
     with scripted(respond) as address, transport(address) as wire:
-        reading = poll(NODES, wire, FakeClock(), PATIENCE)
+        reading = take_reading(NODES, lambda session: read_node_list(session, None), wire, FakeClock(), PATIENCE)
         other = wire.get("/v1/agent/self", PATIENCE)
 
     assert b"\r\nAccept-Encoding: gzip\r\n" in requests[0]

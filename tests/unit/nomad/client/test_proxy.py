@@ -15,6 +15,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent, free_port, scripted, sending
 from tests.support.answers import recorded
@@ -33,7 +34,7 @@ def poll(address: Address, proxy: Proxy, tls: Tls = Tls(), seconds: float = PATI
     with contextlib.closing(
         Transport(Agent("s1", address, tls=tls, proxy=proxy), fresh_credentials(), Network())
     ) as wire:
-        return SELF.poll(wire.get, now, seconds)
+        return SELF.poll(Session(wire.get, now, seconds))
 
 
 def test_proxy_forwards_requests_to_agent_without_tls() -> None:

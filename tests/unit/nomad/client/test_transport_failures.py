@@ -21,7 +21,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.tls import Trust
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, AgentSource, Reply, Source
 from tests.support.agents import RecordedAgent, Script, answer, free_port, full_listen_queue, scripted, sending
 from tests.support.sentences import (
     EXCESSIVE_OVERHEAD,
@@ -46,7 +46,7 @@ from tests.support.transports import (
     unusable,
 )
 from tests.support.waiting import PATIENCE
-from tools.catalogue import ALL_SOURCES
+from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 
 pytestmark = pytest.mark.slow  # Real sockets and timeouts.
 
@@ -250,9 +250,11 @@ def test_stalled_response_times_out(response: bytes) -> None:
 
 @pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 def test_body_of_maximum_size_is_read(source: Source[Any]) -> None:
-    body = b"x" * source.body_limit
+    body = b"x" * MAIN_REQUESTS[source].body_limit
     with scripted(answer(body)) as address:
-        assert send_request(address, path=source.path, body_limit=source.body_limit) == Reply(200, body)
+        assert send_request(
+            address, path=MAIN_REQUESTS[source].path, body_limit=MAIN_REQUESTS[source].body_limit
+        ) == Reply(200, body)
 
 
 @pytest.mark.parametrize("size", [pytest.param(2048, id="Nomad's"), pytest.param(100, id="small")])
@@ -271,7 +273,7 @@ def test_chunked_body_is_read(size: int) -> None:
         pytest.param(HEALTH, "response is larger than 64 KiB", id="health"),
     ],
 )
-def test_larger_body_is_rejected(source: Source[Any], detail: str) -> None:
+def test_larger_body_is_rejected(source: AgentSource[Any], detail: str) -> None:
     with scripted(answer(b"x" * (source.body_limit + 1))) as address:
         outcome = send_request(address, path=source.path, body_limit=source.body_limit)
 

@@ -12,6 +12,7 @@ from nomad_exporter.nomad.agent import Agent, Credentials, Secret, Tls
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent
 from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentials, tls_agent
@@ -23,7 +24,7 @@ IDENTITY = "eyJhbGciOiJub25lIn0.eyJpYXQiOjF9.c2ln"
 
 def failure_of(agent: Agent) -> Failure:
     with closing(Transport(agent, fresh_credentials(), Network())) as wire:
-        failure = SELF.poll(wire.get, now, PATIENCE)
+        failure = SELF.poll(Session(wire.get, now, PATIENCE))
     assert isinstance(failure, Failure)
     return failure
 

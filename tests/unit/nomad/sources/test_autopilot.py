@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Autopilot, AutopilotServer
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sources import AUTOPILOT, Reply
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
-from nomad_exporter.nomad.sources.source import TooMany
 from tests.support.answers import recorded
 from tests.support.recordings import situations
 

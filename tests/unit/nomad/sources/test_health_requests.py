@@ -8,6 +8,7 @@ import pytest
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
+from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import HEALTH, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from tests.support.answers import HEALTHY, REFUSED, FakeClock, FakeWire, recorded
@@ -31,7 +32,7 @@ def polled(
     """Return the outcome of a poll with these replies, each of which takes ``takes`` seconds, and the wire."""
     clock = FakeClock()
     wire = FakeWire({STALE_PATH: stale, HEALTH.path: plain}, clock, takes)
-    return HEALTH.poll(wire.get, clock, seconds), wire
+    return HEALTH.poll(Session(wire.get, clock, seconds)), wire
 
 
 def polled_health(stale: Reply | Failure, plain: Reply | Failure) -> tuple[Health | Failure, list[str]]:

@@ -9,9 +9,9 @@ import pytest
 
 from nomad_exporter.nomad.decoding import ERRORS
 from nomad_exporter.nomad.models import Member, Members
+from nomad_exporter.nomad.session import TooMany
 from nomad_exporter.nomad.sources import MEMBERS, Reply
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT, MEMBERS_LIMIT, REGIONS_LIMIT
-from nomad_exporter.nomad.sources.source import TooMany
 from tests.support.answers import recorded
 from tests.support.recordings import situations
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from itertools import product
 from typing import Any
 
@@ -10,14 +11,35 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from nomad_exporter.jobs.read.source import JobOptions, read_jobs
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nodes.read.history_source import read_nodes
+from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Autopilot, Check, Health, HealthAnswer, Members, Role
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply, Source, enabled_sources
+from nomad_exporter.nomad.session import Read, Session
+from nomad_exporter.nomad.sources import (
+    AUTOPILOT,
+    HEALTH,
+    MEMBERS,
+    SELF,
+    SOURCES,
+    AgentSource,
+    Reply,
+    Source,
+    enabled_sources,
+)
 from nomad_exporter.nomad.sources.autopilot import SERVERS_LIMIT
 from nomad_exporter.nomad.sources.members import LISTED_LIMIT
 from tests.support.answers import REFUSED, FakeClock, recorded
 from tests.support.sentences import error_text
-from tools.catalogue import ALL_SOURCES, ONE_ENDPOINT_SOURCES
+from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
+
+READS: dict[Source[Any], Read[Any]] = {
+    **{source: source.poll for source in SOURCES},
+    NODES: partial(read_nodes, previous=None),
+    JOBS: partial(read_jobs, options=JobOptions(), previous=None),
+}
 
 every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
 
@@ -28,7 +50,11 @@ def test_names_are_label_values() -> None:
 
 @every_source
 def test_name_and_path_are_unique(source: Source[Any]) -> None:
-    assert [other for other in ALL_SOURCES if other.name == source.name or other.path == source.path] == [source]
+    path = MAIN_REQUESTS[source].path
+
+    assert [other for other in ALL_SOURCES if other.name == source.name or MAIN_REQUESTS[other].path == path] == [
+        source
+    ]
 
 
 def test_optional_source_must_be_enabled() -> None:
@@ -59,19 +85,21 @@ def test_poll_is_sent_with_the_timeout_and_the_limits(source: Source[Any]) -> No
         sent.append((path.partition("?")[0], seconds, body_limit, accepts_gzip))
         return REFUSED
 
-    assert source.poll(send, FakeClock(), 4.0) == REFUSED
-    assert sent == [(source.path, 4.0, source.body_limit, source.accepts_gzip)]
+    request = MAIN_REQUESTS[source]
+
+    assert READS[source](Session(send, FakeClock(), 4.0)) == REFUSED
+    assert sent == [(request.path, 4.0, request.body_limit, request.accepts_gzip)]
 
 
 @pytest.mark.parametrize("source", [HEALTH, SELF, MEMBERS, AUTOPILOT], ids=str)
-def test_source_of_an_agent_does_not_accept_gzip(source: Source[Any]) -> None:
+def test_source_of_an_agent_does_not_accept_gzip(source: AgentSource[Any]) -> None:
     assert not source.accepts_gzip
 
 
 @pytest.mark.parametrize(
     ("source", "kind"), [(SELF, AgentSelf), (MEMBERS, Members), (HEALTH, Health), (AUTOPILOT, Autopilot)], ids=str
 )
-def test_recorded_reply_is_decoded(source: Source[Any], kind: type) -> None:
+def test_recorded_reply_is_decoded(source: AgentSource[Any], kind: type) -> None:
     assert isinstance(source.read(recorded("2.0.5/healthy/s2-leader", source.path)), kind)
 
 
@@ -112,15 +140,15 @@ def _reason(outcome: object) -> FailureReason | None:
 
 
 @pytest.mark.parametrize("source", [SELF, MEMBERS, AUTOPILOT], ids=str)
-def test_only_health_is_decoded_with_status_500(source: Source[Any]) -> None:
+def test_only_health_is_decoded_with_status_500(source: AgentSource[Any]) -> None:
     body = recorded("2.0.5/healthy/s2-leader", source.path).body
 
     assert _reason(source.read(Reply(500, body))) is FailureReason.STATUS
 
 
-@pytest.mark.parametrize("source", ONE_ENDPOINT_SOURCES, ids=str)
+@every_source
 def test_html_page_is_a_decode_failure(source: Source[Any]) -> None:
-    failure = source.read(Reply(200, b"<!doctype html><title>Nomad</title>"))
+    failure = MAIN_REQUESTS[source].read(Reply(200, b"<!doctype html><title>Nomad</title>"))
 
     assert failure == Failure(FailureReason.DECODE, "response is not the expected JSON")
 
@@ -132,7 +160,7 @@ def test_html_page_is_a_decode_failure(source: Source[Any]) -> None:
         pytest.param(HEALTH, b"{}", id="health without a check"),
     ],
 )
-def test_incomplete_json_is_a_decode_failure(source: Source[Any], body: bytes) -> None:
+def test_incomplete_json_is_a_decode_failure(source: AgentSource[Any], body: bytes) -> None:
     reply = Reply(200, body)
 
     assert source.read(reply) == Failure(FailureReason.DECODE, error_text(source.decode, reply))
@@ -167,7 +195,7 @@ SECRET = "5ecret00-70ce-4aaa-bbbb-0123456789ab"
 )
 @pytest.mark.parametrize("status", [200, 302, 400, 401, 403, 500, 503])
 def test_failure_never_quotes_the_body(source: Source[Any], status: int, body: str) -> None:
-    failure = source.read(Reply(status, body.encode(errors="surrogateescape")))
+    failure = MAIN_REQUESTS[source].read(Reply(status, body.encode(errors="surrogateescape")))
 
     assert isinstance(failure, Failure)
     assert SECRET not in failure.detail
@@ -223,13 +251,15 @@ def test_every_reply_is_an_answer_or_a_failure(
 ) -> None:
     # A drawn status is hardly ever 200, and drawn bytes are hardly ever JSON. So each example also tries those.
     bodies = [other_body, *(body.replace(b"%s", MARK) for body in JSON_BODIES)]
-    for reply_status, body in product({status, *source.statuses}, bodies):
-        outcome = source.read(Reply(reply_status, body, headers))
+    for reply_status, body in product({status, *MAIN_REQUESTS[source].statuses}, bodies):
+        outcome = MAIN_REQUESTS[source].read(Reply(reply_status, body, headers))
 
         if isinstance(outcome, Failure):
             assert outcome.reason in REASONS_OF_A_REPLY
             assert outcome.detail
             assert MARK.decode() not in repr(outcome)
         else:
-            assert reply_status in source.statuses
-            assert MARK.decode() not in repr(outcome.invalid_fields)
+            assert reply_status in MAIN_REQUESTS[source].statuses
+            # The list of jobs only counts its invalid entries, so no part of it may quote them.
+            shown = outcome if source is JOBS else outcome.invalid_fields
+            assert MARK.decode() not in repr(shown)
