@@ -153,11 +153,14 @@ groups:
       # Agents that have vanished together with the exporter on their node, with the time of that, for one day.
       # An agent has not vanished if its exporter is back, also at a new address. A client that monitored servers have
       # listed is left to the alerts about nodes, even if it was purged since.
+      # The first line in `max` keeps a time that is already recorded. Without such a time, the second line gives the
+      # current time to each agent that was seen recently, because an `info` series has the value 1. The lines after
+      # `max` keep only the agents that have vanished.
       - record: nomad:agent_gone:timestamp
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
             last_over_time(nomad:agent_gone:timestamp[10m]) > time() - 86400
-            or on (job, exporter) 0 * last_over_time(nomad:agent_info:view{exporter!=""}[10m]) + time()
+            or on (job, exporter) time() * last_over_time(nomad:agent_info:view{exporter!=""}[10m])
           )
           and on (job) nomad:exporter_info:view
           unless on (job, exporter) label_replace(nomad:exporter_info:view, "exporter", "$1", "instance", "(.+)")
