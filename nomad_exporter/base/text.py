@@ -1,4 +1,4 @@
-"""Text for people: one printable line, and lists of names that stay short."""
+"""Text for people: one printable line, counts, and lists of names that stay short."""
 
 from __future__ import annotations
 
@@ -65,6 +65,13 @@ def format_list(items: Sequence[str], omitted: int = 0, *, limit: int = MAX_LIST
     if remaining:
         return f"{text} and {remaining} more"
     return text
+
+
+def format_count(number: int, noun: str) -> str:
+    """Return a number with a noun whose plural ends with "s", as in ``1 run`` or ``2 runs``."""
+    if number == 1:
+        return f"{number} {noun}"
+    return f"{number} {noun}s"
 
 
 def list_known(names: Iterable[str]) -> str:

@@ -12,6 +12,7 @@ from enum import StrEnum
 
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.reports.remedy import NO_REMEDY
+from nomad_exporter.reports.report import OK_REASON
 
 OUTAGE_RECOVERY_GUIDE = "https://developer.hashicorp.com/nomad/docs/manage/outage-recovery"
 
@@ -36,7 +37,7 @@ JOBS_QUESTION = "jobs"
 class VerdictReason(StrEnum):
     """The reason of a verdict. The value is the ``reason`` label of ``nomad_agent_verdict_reason``."""
 
-    OK = "ok"
+    OK = OK_REASON
     STARTING = "starting"
     NOT_DISCOVERED = "not_discovered"
     EXPORTER_STALLED = "exporter_stalled"

@@ -1,35 +1,21 @@
-"""Reports: a verdict about an agent or a cluster, with the values behind it."""
+"""The reports on agents, on clusters and on gaps in discovery, built from their verdicts."""
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
-from enum import IntEnum
-from typing import NamedTuple
+from collections.abc import Container, Sequence
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.nomad.sources import HEALTH, SELF
+from nomad_exporter.reports.report import CheckState, Report
 from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.details import Details, source_ages, verdict_details, voter_details
+from nomad_exporter.verdicts.details import source_ages, verdict_details, voter_details
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, describe_failure
 
 _FAILED_POLL_REASONS = (VerdictReason.UNRESPONSIVE, VerdictReason.POLL_ERROR)
 """The reasons that a failed poll causes."""
-
-
-class CheckState(IntEnum):
-    """The result of a check, as Nagios names it. The value is the exit code."""
-
-    OK = 0
-    WARNING = 1
-    CRITICAL = 2
-    UNKNOWN = 3
-
-
-SEVERITY = (CheckState.CRITICAL, CheckState.UNKNOWN, CheckState.WARNING, CheckState.OK)
-"""The states, the worst first. This order differs from the order of the exit codes."""
 
 
 def check_state(verdict: Verdict, is_proven: bool) -> CheckState:
@@ -39,22 +25,6 @@ def check_state(verdict: Verdict, is_proven: bool) -> CheckState:
     if is_proven:
         return CheckState.CRITICAL
     return CheckState.UNKNOWN
-
-
-class Report(NamedTuple):
-    """A verdict about an agent or a cluster, with the values behind it."""
-
-    name: str
-    """The agent's name, or the cluster's name and region."""
-    verdict: Verdict
-    state: CheckState
-    labels: Mapping[str, str | None]
-    """The JSON keys that say which agent or cluster the report is about."""
-    details: Details
-    ages: Mapping[str, float] | None = None
-    """The ages of an agent's polls in seconds; None in a report on a cluster."""
-    failure: str = ""
-    """The description of the failed poll that caused the verdict; empty if no failed poll did."""
 
 
 def build_report(
@@ -82,8 +52,10 @@ def build_report(
         failure = snapshot[HEALTH].failure or snapshot[SELF].failure
     return Report(
         unique_name(agent.key, shared),
-        verdict,
         check_state(verdict, is_proven),
+        verdict.reason,
+        verdict.message,
+        verdict.remedy,
         labels=labels,
         details=verdict_details(evaluation, question),
         ages=source_ages(evaluation, question, now),
@@ -102,8 +74,10 @@ def build_cluster_report(
     """Build the report on whether a cluster can lose any one healthy voter."""
     return Report(
         cluster.full_name,
-        verdict,
         check_state(verdict, is_proven),
+        verdict.reason,
+        verdict.message,
+        verdict.remedy,
         labels={"nomad_cluster": cluster.name, "nomad_region": cluster.region, "state": status},
         details=voter_details(cluster.quorum),
     )
@@ -111,4 +85,4 @@ def build_cluster_report(
 
 def build_gap_report(gap: Verdict) -> Report:
     """Build the report on a gap in discovery: agents that should be monitored but are not known."""
-    return Report("discovery", gap, check_state(gap, is_proven=False), labels={}, details={})
+    return Report("discovery", check_state(gap, is_proven=False), gap.reason, gap.message, gap.remedy)

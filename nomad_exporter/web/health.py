@@ -11,14 +11,14 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.nomad.agent import unique_name
+from nomad_exporter.reports.report import to_dict
 from nomad_exporter.server.http import JSON, Request, Response
 from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.details import verdict_age
 from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import build_cluster_report, build_gap_report, build_report, clusters_with_quorum
-from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.verdicts.summaries import NO_AGENT, clusters_to_dict, summarize
 from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 
@@ -40,9 +40,10 @@ def verdict(question: Question, site: Site, request: Request, now: Instant) -> R
     evaluations = evaluate_agents(site, entries, now, [question])
     if evaluations:
         report = _report(evaluations, question, now, site.store.shared_names)
-    else:
-        gap = gap or Verdict(question, VerdictReason.NOT_DISCOVERED, "No agent is known.")
+    elif gap:
         report = to_dict(build_gap_report(gap))
+    else:
+        report = to_dict(NO_AGENT)
     return _response(question, report, evaluations, now)
 
 

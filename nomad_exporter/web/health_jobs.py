@@ -8,16 +8,17 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.report.answer import report_jobs
-from nomad_exporter.jobs.report.entries import Reason, SelectionReason
+from nomad_exporter.jobs.report.entries import SelectionReason
 from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
+from nomad_exporter.reports.report import OK_REASON
 from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION, VerdictReason
+from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.site import Site
 
-_STATUSES: Mapping[Reason, int] = {
-    VerdictReason.OK: 200,
+_STATUSES: Mapping[str, int] = {
+    OK_REASON: 200,
     SelectionReason.AMBIGUOUS_JOB: 400,
     SelectionReason.UNKNOWN_JOB: 404,
     SelectionReason.UNKNOWN_NAMESPACE: 404,

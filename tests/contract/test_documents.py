@@ -24,9 +24,9 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
-from nomad_exporter.verdicts.json_output import to_dict
+from nomad_exporter.reports.report import Report, to_dict
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS
-from nomad_exporter.verdicts.report import CheckState, Report
+from nomad_exporter.verdicts.report import check_state
 from nomad_sim.faults import FAULTS
 from tests.support import fleets
 from tests.support.answers import FakeWire
@@ -233,7 +233,14 @@ def test_verdict_example_is_real() -> None:
     verdict = fleets.quorum({**fleet, "s1": fleets.dead(fleet["s1"])}, example["agent"])
     labels = {"agent": example["agent"]}
     report = Report(
-        example["agent"], verdict, CheckState.CRITICAL, labels=labels, details=example["details"], ages=example["ages"]
+        example["agent"],
+        check_state(verdict, is_proven=True),
+        verdict.reason,
+        verdict.message,
+        verdict.remedy,
+        labels=labels,
+        details=example["details"],
+        ages=example["ages"],
     )
 
     assert example == {"verdict": "quorum", **to_dict(report)}

@@ -32,13 +32,13 @@ from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
+from nomad_exporter.reports.report import CheckState
 from nomad_exporter.server.tls import CURVES
 from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
 from nomad_exporter.verdicts.quorum.state import VoterHealth
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels

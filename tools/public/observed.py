@@ -18,17 +18,16 @@ from msgspec import structs
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, format_jobs_json, format_json
+from nomad_exporter.cli.check.result import Result, format_json, format_text
 from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
-from nomad_exporter.jobs.report.output import format_jobs_lines
+from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.reports.report import CheckState
 from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.report import CheckState
-from nomad_exporter.verdicts.text_output import format_lines
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
@@ -161,17 +160,18 @@ def check_lines() -> Iterator[str]:
     """Yield the lines of ``check`` about one agent or cluster and about two, with placeholders in capitals."""
     for question, result in _results():
         for found in result.reports:
-            verdict = replace(found.verdict, message="MESSAGE", own_remedy=Remedy("REMEDY"))
-            report = found._replace(name="CLUSTER" if result.clusters else "AGENT", verdict=verdict)
-            for state, number in product(STATES[verdict.ok], (1, 2)):
-                lines = format_lines(question, [report._replace(state=state)] * number)
-                lines = lines.replace(f": {verdict.reason}: ", ": REASON: ")
+            name = "CLUSTER" if result.clusters else "AGENT"
+            report = found._replace(name=name, message="MESSAGE", remedy=Remedy("REMEDY"))
+            for state, number in product(STATES[report.ok], (1, 2)):
+                reports = [report._replace(state=state)] * number
+                lines = format_text(question, Result(reports, clusters=reports if result.clusters else ()))
+                lines = lines.replace(f": {report.reason}: ", ": REASON: ")
                 yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()
     for jobs_report in _job_reports():
-        answer = replace(jobs_report.answer, name="NAME", message="MESSAGE", remedy=Remedy("REMEDY"))
+        answer = jobs_report.answer._replace(name="NAME", message="MESSAGE", remedy=Remedy("REMEDY"))
         failing = [
-            replace(entry, name="NAME", message="DETAIL", remedy=Remedy("REMEDY")) for entry in jobs_report.failing
+            entry._replace(name="NAME", message="MESSAGE", remedy=Remedy("REMEDY")) for entry in jobs_report.failing
         ]
         lines = format_jobs_lines(replace(jobs_report, answer=answer, failing=failing))
-        lines = re.sub(r"jobs: \w+: ", "jobs: REASON: ", lines).replace("DETAIL", "MESSAGE")
+        lines = re.sub(r"jobs: \w+: ", "jobs: REASON: ", lines)
         yield from re.sub(r"=\d+", "=NUMBER", lines).splitlines()

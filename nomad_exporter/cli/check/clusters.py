@@ -21,11 +21,12 @@ from nomad_exporter.cli.check.failures import (
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS
+from nomad_exporter.reports.report import Report
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
 from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.quorum.server import NO_CONFIGURATION
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import Report, build_cluster_report, clusters_with_quorum
+from nomad_exporter.verdicts.report import build_cluster_report, clusters_with_quorum
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict
 

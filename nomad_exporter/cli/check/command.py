@@ -222,12 +222,12 @@ def _check(
         report = run_jobs_check(selection, jobs, config.poll.timeout, check_timeout or JOBS_TIMEOUT, wait_seconds)
         return _print_jobs(report, warn=warn, as_json=as_json)
 
-    from nomad_exporter.cli.check.result import downgrade_critical, format_json, format_text
+    from nomad_exporter.cli.check.result import format_json, format_text
     from nomad_exporter.cli.check.run import run_check
 
     result = run_check(question, selection, config.thresholds, check_timeout or config.poll.timeout, wait_seconds)
     if warn:
-        result = downgrade_critical(result)
+        result = result.downgraded()
     if as_json:
         _print(format_json(question, result))
     else:
@@ -237,11 +237,10 @@ def _check(
 
 def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
     """Print a report on jobs, and return the exit code."""
-    from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
-    from nomad_exporter.jobs.report.output import format_jobs_lines
+    from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
 
     if warn:
-        report = downgrade_critical_jobs(report)
+        report = report.downgraded()
     if as_json:
         _print(format_jobs_json(report))
     else:

@@ -24,11 +24,12 @@ from nomad_exporter.cli.check.failures import (
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
+from nomad_exporter.reports.report import Report
 from nomad_exporter.verdicts.details import NOMAD_HEALTH
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
 from nomad_exporter.verdicts.live import failed_poll_verdict, is_answered_by_another
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import Report, build_report
+from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 

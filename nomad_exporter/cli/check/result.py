@@ -1,4 +1,4 @@
-"""The result of a check: its reports, its overall state, and its forms as text and as JSON."""
+"""The result of a check of agents: its reports, its overall state, and its forms as text and as JSON."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from nomad_exporter.jobs.report.answer import JobsReport
-from nomad_exporter.jobs.report.entries import Entry
-from nomad_exporter.jobs.report.output import jobs_to_dict
-from nomad_exporter.verdicts.json_output import clusters_to_dict, summarize, to_dict
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION
-from nomad_exporter.verdicts.report import CheckState, Report
-from nomad_exporter.verdicts.text_output import format_lines, to_plain_text, worst_first
+from nomad_exporter.reports.lines import join_lines, remedy_lines, report_lines, to_plain_text
+from nomad_exporter.reports.report import CheckState, Report, downgrade, to_dict, worst_first
+from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.summaries import clusters_to_dict, summarize
+
+_VOTER_DETAILS = ("voters", "healthy", "quorum_size")
+"""The details of a quorum report that become performance data for Nagios."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,25 +36,51 @@ class Result:
         """The worst state of the reports that decide."""
         return worst_first(self.reports)[0].state
 
-
-def downgrade_critical(result: Result) -> Result:
-    """Return the result with WARNING instead of CRITICAL."""
-    return replace(
-        result,
-        agents=[_downgrade(report) for report in result.agents],
-        clusters=[_downgrade(report) for report in result.clusters],
-    )
-
-
-def _downgrade(report: Report) -> Report:
-    if report.state is CheckState.CRITICAL:
-        return report._replace(state=CheckState.WARNING)
-    return report
+    def downgraded(self) -> Result:
+        """Return the result with WARNING instead of CRITICAL."""
+        agents = [downgrade(report) for report in self.agents]
+        clusters = [downgrade(report) for report in self.clusters]
+        return replace(self, agents=agents, clusters=clusters)
 
 
 def format_text(question: str, result: Result) -> str:
-    """Return the lines of the reports and their remedies, followed by the notes."""
-    return "\n".join([format_lines(question, result.reports), *map(to_plain_text, result.notes)])
+    """Return one line for each report, the worst first, followed by the remedies and the notes."""
+    reports = worst_first(result.reports)
+    lines = [*report_lines(question, reports), *remedy_lines(reports), *map(to_plain_text, result.notes)]
+    return join_lines(lines, _performance_data(question, result))
+
+
+def _performance_data(question: str, result: Result) -> str:
+    """Return the numbers of voters for Nagios, such as ``voters=3 healthy=3 quorum_size=2``, or an empty text.
+
+    With reports on several clusters, each label begins with the name of its cluster. With reports on agents, there are
+    performance data only if all agents report the same numbers.
+    """
+    if question != Question.QUORUM:
+        return ""
+    has_several_clusters = len(result.clusters) > 1
+    texts = [_voter_numbers(report, has_several_clusters) for report in result.reports]
+    distinct_texts = dict.fromkeys(text for text in texts if text)
+    if len(distinct_texts) > 1 and not has_several_clusters:
+        return ""
+    return " ".join(distinct_texts)
+
+
+def _voter_numbers(report: Report, has_several_clusters: bool) -> str:
+    items = []
+    for name in _VOTER_DETAILS:
+        if name not in report.details:
+            continue
+        label = name
+        if has_several_clusters:
+            label = _quote_label(f"{to_plain_text(report.name)} {name}")
+        items.append(f"{label}={report.details[name]}")
+    return " ".join(items)
+
+
+def _quote_label(label: str) -> str:
+    escaped = label.replace("'", "''")
+    return f"'{escaped}'"
 
 
 def format_json(question: str, result: Result) -> str:
@@ -75,22 +101,5 @@ def _summarize(question: str, result: Result) -> Mapping[str, Any]:
         return {**clusters_to_dict(reports), "clusters": [to_dict(report) for report in result.clusters]}
     if len(reports) == 1:
         return to_dict(reports[0])
-    failing = [report for report in reports if not report.verdict.ok]
+    failing = [report for report in reports if not report.ok]
     return summarize(question, len(reports), len(reports) - len(failing), failing)
-
-
-def downgrade_critical_jobs(report: JobsReport) -> JobsReport:
-    """Return the report on jobs with WARNING instead of CRITICAL."""
-    failing = [_downgrade_entry(entry) for entry in report.failing]
-    return replace(report, answer=_downgrade_entry(report.answer), failing=failing)
-
-
-def _downgrade_entry(entry: Entry) -> Entry:
-    if entry.state is CheckState.CRITICAL:
-        return replace(entry, state=CheckState.WARNING)
-    return entry
-
-
-def format_jobs_json(report: JobsReport) -> str:
-    """Return the JSON object of ``/health/jobs``, with the state of the check added."""
-    return json.dumps({"verdict": JOBS_QUESTION, **jobs_to_dict(report), "state": report.state.name}, indent=2)

@@ -23,8 +23,9 @@ from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.reports.report import Report
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import Report, build_gap_report
+from nomad_exporter.verdicts.report import build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict
 
 DISCOVERY_SHARE = 0.5

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, format_count
+from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, Outcome
 

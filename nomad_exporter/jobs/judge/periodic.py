@@ -6,11 +6,12 @@ import math
 from dataclasses import replace
 from typing import NamedTuple
 
+from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.judge.batch import find_hindrance, mention_queue
 from nomad_exporter.jobs.judge.cron import next_launch
 from nomad_exporter.jobs.judge.diagnosis import build_verdict
 from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.texts import format_count, format_time, join_causes
+from nomad_exporter.jobs.judge.texts import format_time, join_causes
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Job, JobKey, Runs
 

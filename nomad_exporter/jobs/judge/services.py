@@ -8,18 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from nomad_exporter.base.text import format_list, printable
+from nomad_exporter.base.text import format_count, format_list, printable
 from nomad_exporter.jobs.judge.deployments import describe_deployment, is_stuck, next_change, progress_expected_by
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_service, measure_system, wanted_groups
 from nomad_exporter.jobs.judge.states import JOB_STATES, Condition, JobState
-from nomad_exporter.jobs.judge.texts import (
-    describe_disconnected,
-    describe_queued,
-    format_count,
-    join_causes,
-    name_groups,
-)
+from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_causes, name_groups
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus, Job, JobKind
 

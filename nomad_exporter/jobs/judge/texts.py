@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.base.text import format_list, printable
+from nomad_exporter.base.text import format_count, format_list, printable
 from nomad_exporter.jobs.read.model import Group, Job, PlacementReason
 
 PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
@@ -27,11 +27,6 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
 def format_time(timestamp: float) -> str:
     """Return a Unix timestamp as ``2026-03-29 01:30 UTC``."""
     return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(timestamp))
-
-
-def format_count(number: int, noun: str) -> str:
-    """Return ``1 run`` or ``2 runs``."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def join_causes(*causes: str) -> str:

@@ -11,13 +11,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import list_known
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition
-from nomad_exporter.jobs.report.entries import MAX_ENTRIES, Entry, SelectionReason, gap_entry, job_entry
+from nomad_exporter.jobs.report.entries import MAX_ENTRIES, SelectionReason, gap_report, job_report
 from nomad_exporter.jobs.report.messages import (
     describe_counts,
     describe_limits,
@@ -27,8 +27,7 @@ from nomad_exporter.jobs.report.messages import (
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, find_job
 from nomad_exporter.jobs.report.survey import Survey, survey_jobs
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.report import SEVERITY, CheckState
+from nomad_exporter.reports.report import OK_REASON, CheckState, Report, downgrade, worst_first
 
 _NARROW_ADVICE = "To ask only about the monitored jobs, select their cluster or region."
 _NOT_FOUND_ADVICE = (
@@ -41,10 +40,14 @@ _NOT_FOUND_ADVICE = (
 class JobsReport:
     """The answer about a selection of jobs, with the values behind it."""
 
-    answer: Entry
+    answer: Report
     survey: Survey
-    failing: Sequence[Entry] = ()
+    failing: Sequence[Report] = ()
     """The first jobs and regions that stand in the way of a yes, the worst first."""
+    omitted: int = 0
+    """The number of further jobs that are not ok."""
+    is_answer_enough: bool = True
+    """Whether the message of the answer says all that the messages in ``failing`` say."""
     age: float | None = None
     """The seconds since the oldest of the reads that the report rests on; None if there was no read."""
 
@@ -52,6 +55,11 @@ class JobsReport:
     def state(self) -> CheckState:
         """The state of the answer."""
         return self.answer.state
+
+    def downgraded(self) -> JobsReport:
+        """Return the report with WARNING instead of CRITICAL."""
+        failing = [downgrade(report) for report in self.failing]
+        return replace(self, answer=downgrade(self.answer), failing=failing)
 
 
 def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsReport:
@@ -69,9 +77,11 @@ def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsR
     if ambiguity:
         return JobsReport(answer=ambiguity, survey=survey, age=age)
     listed = named or _without_explained(survey)
-    jobs = _worst_first(job_entry(placed, with_region=survey.has_several_regions) for placed in listed)
+    jobs = worst_first(job_report(placed, with_region=survey.has_several_regions) for placed in listed)
+    failing_jobs = [job for job in jobs if not job.ok]
+    gaps = list(_gap_reports(survey))
     # A gap comes before the unread jobs, because it may be their cause.
-    failing = _worst_first(entry for entry in (*_gap_entries(survey), *jobs) if not entry.ok)
+    failing = worst_first([*gaps, *failing_jobs])[:MAX_ENTRIES]
     if not failing and not survey.total and (selection.job or selection.namespace):
         return JobsReport(answer=_not_found(selected, survey, selection), survey=survey, age=age)
     if selection.job:
@@ -80,8 +90,17 @@ def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsR
         answer = _answer_about_many(survey, selection)
     if failing:
         worst = failing[0]
-        answer = replace(answer, state=worst.state, reason=worst.reason, remedy=worst.remedy)
-    return JobsReport(answer=answer, survey=survey, failing=failing[:MAX_ENTRIES], age=age)
+        answer = answer._replace(state=worst.state, reason=worst.reason, remedy=worst.remedy)
+    # The answer quotes the messages of a named job and of the first gap. It only names the other jobs and gaps.
+    has_unquoted_jobs = bool(failing_jobs) and not selection.job
+    return JobsReport(
+        answer=answer,
+        survey=survey,
+        failing=failing,
+        omitted=_count_omitted(survey, failing, gaps),
+        is_answer_enough=not has_unquoted_jobs and len(gaps) <= 1,
+        age=age,
+    )
 
 
 def _without_explained(survey: Survey) -> list[PlacedJob]:
@@ -94,36 +113,42 @@ def _without_explained(survey: Survey) -> list[PlacedJob]:
     ]
 
 
-def _worst_first(entries: Iterable[Entry]) -> list[Entry]:
-    return sorted(entries, key=lambda entry: SEVERITY.index(entry.state))
+def _count_omitted(survey: Survey, failing: Sequence[Report], gaps: Sequence[Report]) -> int:
+    """Return the number of jobs that are not ok, and for which the list ``failing`` has no room."""
+    if len(failing) < MAX_ENTRIES:
+        return 0
+    not_ok = survey.total - survey.counts[Condition.OK]
+    listed = sum(report not in gaps for report in failing)
+    return max(0, not_ok - listed)
 
 
-def _answer_about_job(jobs: Sequence[Entry], survey: Survey, selection: JobSelection) -> Entry:
-    """Return the answer about a named job, as if it were yes. ``jobs`` has an entry for each region of the job."""
-    message = " ".join([*(job.message for job in jobs[:MAX_ENTRIES]), *describe_limits(survey, selection)])
+def _answer_about_job(jobs: Sequence[Report], survey: Survey, selection: JobSelection) -> Report:
+    """Return the answer about a named job, as if it were yes. ``jobs`` has a report for each region of the job."""
+    limits = describe_limits(survey, selection)
     if len(jobs) == 1:
-        return replace(jobs[0], message=message)
-    return Entry(name=str(selection), state=CheckState.OK, reason=VerdictReason.OK, message=message)
+        return jobs[0]._replace(message=" ".join([jobs[0].message, *limits]))
+    sentences = [job.full_message for job in jobs[:MAX_ENTRIES]]
+    return Report(str(selection), CheckState.OK, OK_REASON, " ".join([*sentences, *limits]))
 
 
-def _answer_about_many(survey: Survey, selection: JobSelection) -> Entry:
+def _answer_about_many(survey: Survey, selection: JobSelection) -> Report:
     """Return the answer about all jobs or about a namespace, as if it were yes."""
     sentences = [*describe_counts(survey, selection), *describe_limits(survey, selection)]
     # A token for some namespaces gets a shorter list without any error, so only the user can notice that.
     if survey.read and not selection.namespace:
         sentences.append(describe_namespaces(survey))
-    return Entry(name=str(selection), state=CheckState.OK, reason=VerdictReason.OK, message=" ".join(sentences))
+    return Report(str(selection), CheckState.OK, OK_REASON, " ".join(sentences))
 
 
-def _gap_entries(survey: Survey) -> Iterator[Entry]:
+def _gap_reports(survey: Survey) -> Iterator[Report]:
     for region, gap in survey.gaps:
-        entry = gap_entry(region, gap)
+        report = gap_report(region, gap)
         if gap.reason is GapReason.NOT_MONITORED and survey.read:
-            entry = replace(entry, remedy=Remedy(f"{gap.remedy.advice} {_NARROW_ADVICE}"))
-        yield entry
+            report = report._replace(remedy=Remedy(f"{gap.remedy.advice} {_NARROW_ADVICE}"))
+        yield report
 
 
-def _find_ambiguity(named: Sequence[PlacedJob], selection: JobSelection) -> Entry | None:
+def _find_ambiguity(named: Sequence[PlacedJob], selection: JobSelection) -> Report | None:
     """Return why the jobs with the selected ID may be unrelated, or None if they are one job in several regions."""
     places = {
         "cluster": sorted({placed.region.cluster for placed in named}),
@@ -137,7 +162,7 @@ def _find_ambiguity(named: Sequence[PlacedJob], selection: JobSelection) -> Entr
     return None
 
 
-def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> Entry:
+def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> Report:
     if not regions:
         advice = "Configure an agent or a seed."
         return _no_answer(selection, GapReason.NOT_MONITORED, "No cluster is known.", advice)
@@ -147,7 +172,7 @@ def _without_region(regions: Sequence[RegionJobs], selection: JobSelection) -> E
     return _no_answer(selection, SelectionReason.UNKNOWN_REGION, message, advice)
 
 
-def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSelection) -> Entry:
+def _not_found(regions: Sequence[RegionJobs], survey: Survey, selection: JobSelection) -> Report:
     place = describe_regions(survey)
     if selection.namespace:
         place = f"namespace {selection.namespace} of {place}"
@@ -169,5 +194,5 @@ def _suggest_job(regions: Sequence[RegionJobs], job_id: str) -> str:
     return f"If you mean {key}, select the job {key.id} and the namespace {key.namespace}."
 
 
-def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, advice: str) -> Entry:
-    return Entry(name=str(selection), state=CheckState.UNKNOWN, reason=reason, message=message, remedy=Remedy(advice))
+def _no_answer(selection: JobSelection, reason: SelectionReason | GapReason, message: str, advice: str) -> Report:
+    return Report(str(selection), CheckState.UNKNOWN, reason, message, Remedy(advice))

@@ -1,22 +1,20 @@
-"""The entries of a report on jobs: a yes or a no about one job, or the reason why a region has no answer."""
+"""The entries of a report on jobs. Each is a ``Report`` on one job, or on a region whose jobs have no verdicts."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
-from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JudgedJob
 from nomad_exporter.jobs.read.model import Deployment, Group, JobKind
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
-from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.report import CheckState
+from nomad_exporter.reports.report import OK_REASON, CheckState, Report
 
 MAX_ENTRIES = 20
 """The maximum length of each list in a report."""
@@ -40,30 +38,6 @@ class SelectionReason(StrEnum):
     UNKNOWN_NAMESPACE = "unknown_namespace"
     UNKNOWN_REGION = "unknown_region"
     AMBIGUOUS_JOB = "ambiguous_job"
-
-
-Reason = VerdictReason | JobState | GapReason | SelectionReason
-"""The reason of an entry. Of ``VerdictReason``, only ``OK`` occurs."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Entry:
-    """An answer about a job, a region or a whole selection."""
-
-    name: str
-    """What the entry is about, for people."""
-    state: CheckState
-    reason: Reason
-    message: str
-    remedy: Remedy = NO_REMEDY
-    labels: Mapping[str, str] = field(default_factory=dict)
-    """The JSON keys that say what the entry is about."""
-    details: Mapping[str, Any] = field(default_factory=dict)
-
-    @property
-    def ok(self) -> bool:
-        """Whether the answer is yes."""
-        return self.state is CheckState.OK
 
 
 def region_name(region: RegionKey) -> str:
@@ -90,9 +64,9 @@ def job_labels(placed: PlacedJob) -> Mapping[str, str]:
     return {**region_labels(placed.region), "nomad_namespace": key.namespace, "nomad_job": key.id}
 
 
-def gap_entry(region: RegionKey, gap: JobsGap) -> Entry:
-    """Return the entry about a region whose jobs have no verdicts."""
-    return Entry(
+def gap_report(region: RegionKey, gap: JobsGap) -> Report:
+    """Return the report on a region whose jobs have no verdicts."""
+    return Report(
         name=region_name(region),
         state=CheckState.UNKNOWN,
         reason=gap.reason,
@@ -102,28 +76,28 @@ def gap_entry(region: RegionKey, gap: JobsGap) -> Entry:
     )
 
 
-def job_entry(placed: PlacedJob, *, with_region: bool) -> Entry:
-    """Return the entry about one job. A job that was stopped, scaled to 0 or disabled is a no.
+def job_report(placed: PlacedJob, *, with_region: bool) -> Report:
+    """Return the report on one job. A job that was stopped, scaled to 0 or disabled is a no.
 
     ``with_region`` adds the region to the job's name.
     """
     verdict = placed.judged.verdict
     state = _check_state(placed.judged)
-    reason: Reason = verdict.state
+    reason: str = verdict.state
     remedy = verdict.remedy_in(placed.region.name) or NO_REMEDY
     if state is CheckState.OK:
-        reason = VerdictReason.OK
+        reason = OK_REASON
     elif verdict.state in IDLE_STATES:
         remedy = _IDLE_REMEDY
-    name = job_name(placed, with_region=with_region)
-    return Entry(
-        name=name,
+    return Report(
+        name=job_name(placed, with_region=with_region),
         state=state,
         reason=reason,
-        message=f"{name}: {verdict.summary}.",
+        message=f"{verdict.summary}.",
         remedy=remedy,
         labels=job_labels(placed),
         details=_job_details(placed.judged),
+        is_message_fragment=True,
     )
 
 

@@ -8,7 +8,7 @@ from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
-from nomad_exporter.jobs.report.entries import gap_entry, job_name, region_name
+from nomad_exporter.jobs.report.entries import gap_report, job_name, region_name
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.jobs.report.survey import Aspect, Survey
 
@@ -78,7 +78,7 @@ def _describe_deployments(survey: Survey) -> Iterator[str]:
 def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
     """Yield the sentences about what the answer does not cover."""
     if survey.gaps:
-        yield gap_entry(*survey.gaps[0]).message
+        yield gap_report(*survey.gaps[0]).message
     if len(survey.gaps) > 1:
         others = [f"{region_name(region)} ({gap.reason})" for region, gap in survey.gaps[1:]]
         yield f"Also without an answer: {format_list(others)}."

@@ -7,10 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.texts import format_count
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Capability, JobKind, Jobs
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy

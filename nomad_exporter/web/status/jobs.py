@@ -8,10 +8,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list, truncate
+from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.texts import format_count
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, severity_rank
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headlines import MAX_HEADLINE_NAME

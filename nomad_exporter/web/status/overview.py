@@ -9,11 +9,10 @@ from types import MappingProxyType
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import format_count, format_list
 from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import describe_gaps, find_gap
-from nomad_exporter.jobs.judge.texts import format_count
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation

@@ -7,11 +7,12 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.nomad.agent import unique_name
+from nomad_exporter.reports.lines import remedy_lines, report_lines, to_plain_text
+from nomad_exporter.reports.report import worst_first
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
-from nomad_exporter.verdicts.text_output import format_lines, to_plain_text
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.jobs import JobList, JobsOverview
 from nomad_exporter.web.status.nodes import NodesOverview
@@ -63,7 +64,8 @@ def render_text(
         if selection.includes(evaluation.snapshot) and selection.has_state(evaluation.state)
     ]
     if reports:
-        state_lines.append(format_lines(Question.READY, reports))
+        reports = worst_first(reports)
+        state_lines.extend([*report_lines(Question.READY, reports), *remedy_lines(reports)])
     sections = [
         state_lines,
         jobs_lines if are_jobs_fine else [],

@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.base.text import format_list, shorten
+from nomad_exporter.base.text import format_count, format_list, shorten
 from nomad_exporter.changes.events import DatedEvent, Event
-from nomad_exporter.jobs.judge.texts import format_count
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.web.status.episodes import (
     Episode,

@@ -143,6 +143,15 @@ def test_cluster_that_is_not_monitored_is_named_with_the_way_around_it() -> None
     assert str(answer.remedy).endswith("select their cluster or region.")
 
 
+@pytest.mark.parametrize("selected", [{}, {"job": "payments"}])
+def test_gap_that_the_answer_only_names_gets_its_own_line(selected: dict[str, str]) -> None:
+    regions = [region_of(PAYMENTS), without_jobs("lab/global"), without_jobs("test/global")]
+
+    lines = format_jobs_lines(report(regions, **selected)).splitlines()
+
+    assert [line.split()[1] for line in lines[1:4]] == ["shop/payments", "lab/global", "test/global"]
+
+
 def test_nothing_is_counted_without_a_read() -> None:
     result = report([without_jobs("default/global")])
 

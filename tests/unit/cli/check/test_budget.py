@@ -17,7 +17,7 @@ from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, SELF, Reply
 from nomad_exporter.nomad.sources.health import STALE_PATH
-from nomad_exporter.verdicts.report import CheckState
+from nomad_exporter.reports.report import CheckState
 from tests.support.answers import AGENT, REFUSED, FakeClock, FakeWire, agent
 from tests.support.fleets import AT
 from tests.unit.cli.check.once import ONCE, TIMED_OUT, collect, failed, report_of, server
@@ -140,7 +140,7 @@ def test_remedy_is_to_raise_the_timeout(question: str) -> None:
     report = report_of(question, failed(1, CUT_SHORT), server(2), server(3))
 
     assert report.state is CheckState.UNKNOWN
-    assert report.verdict.remedy.advice.startswith("Raise --timeout")
+    assert report.remedy.advice.startswith("Raise --timeout")
 
 
 PARTIAL = replace(CUT_SHORT, has_partial_response=True)
@@ -163,7 +163,7 @@ def test_quorum_is_unknown_if_the_poll_of_a_server_was_cut_short(
     (report,) = check("quorum", fleet, names, AT, replace(ONCE, trust_gossip=trust_gossip)).reports
 
     assert report.state is CheckState.UNKNOWN
-    assert report.verdict.remedy.advice.startswith("Raise --timeout")
+    assert report.remedy.advice.startswith("Raise --timeout")
 
 
 def test_dead_server_is_critical_beside_a_poll_that_was_cut_short() -> None:

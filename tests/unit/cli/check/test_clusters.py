@@ -11,12 +11,11 @@ from msgspec import structs
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.reports import check
-from nomad_exporter.cli.check.result import Result, downgrade_critical, format_json
+from nomad_exporter.cli.check.result import Result, format_json, format_text
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import Members, Role
+from nomad_exporter.reports.report import CheckState
 from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.report import CheckState
-from nomad_exporter.verdicts.text_output import format_lines
 from tests.support.answers import REFUSED, health
 from tests.support.fleets import AT, NO_LEADER, client, member, self_answer
 from tests.support.sentences import CAN_LOSE_A_VOTER
@@ -32,7 +31,7 @@ def quorum(*fleet: Snapshot) -> Result:
 
 def lines(*fleet: Snapshot) -> list[str]:
     """Return the lines without the remedies."""
-    return [line for line in format_lines("quorum", quorum(*fleet).reports).splitlines() if not line.startswith(" ")]
+    return [line for line in format_text("quorum", quorum(*fleet)).splitlines() if not line.startswith(" ")]
 
 
 def named(snapshot: Snapshot, **fields: Any) -> Snapshot:
@@ -67,7 +66,7 @@ def test_dead_cluster_is_one_line() -> None:
 def test_dead_cluster_can_be_downgraded_to_a_warning() -> None:
     result = quorum(*DEAD)
 
-    assert (result.state, downgrade_critical(result).state) == (CheckState.CRITICAL, CheckState.WARNING)
+    assert (result.state, result.downgraded().state) == (CheckState.CRITICAL, CheckState.WARNING)
 
 
 def test_configured_client_is_no_server_that_does_not_respond() -> None:
@@ -85,9 +84,9 @@ def test_state_of_a_dead_cluster_is_that_of_the_path() -> None:
 def test_fault_of_the_exporter_is_unknown_with_its_remedy() -> None:
     (report,) = quorum(*(failed(number, UNRESOLVED) for number in (1, 2, 3))).reports
 
-    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.UNKNOWN)
-    assert report.verdict.message.endswith(f"Not reporting: s1, s2, s3 ({UNRESOLVED}).")
-    assert str(report.verdict.remedy) == FAILURE_REASONS[FailureReason.DNS].remedy
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, VerdictReason.UNKNOWN)
+    assert report.message.endswith(f"Not reporting: s1, s2, s3 ({UNRESOLVED}).")
+    assert str(report.remedy) == FAILURE_REASONS[FailureReason.DNS].remedy
 
 
 @pytest.mark.parametrize(

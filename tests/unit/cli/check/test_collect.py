@@ -18,8 +18,8 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
+from nomad_exporter.reports.report import CheckState, Report
 from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.report import CheckState, Report
 from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
 from tests.support.fleets import gossip, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT
@@ -178,7 +178,7 @@ def test_check_of_a_busy_cluster_ends_after_three_rounds(cluster: Cluster) -> No
 def test_failed_second_poll_of_the_leader_does_not_excuse_a_follower(cluster: Cluster) -> None:
     report = cluster.check("ready", "s3", s1=[answer(1, 8, pending=1), TIMED_OUT], s2=[answer(2, 8)], s3=[answer(3, 2)])
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.RAFT_APPLY_LAG)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.RAFT_APPLY_LAG)
 
 
 @pytest.mark.parametrize(
@@ -202,7 +202,7 @@ def test_first_answer_proves_a_lag_if_the_leader_answered_a_second_earlier(clust
 
     report = cluster.check("quorum", "s2", s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2), answer(3, 8)])
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.WOULD_LOSE_QUORUM)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.WOULD_LOSE_QUORUM)
     assert cluster.polls["s3"] == 1
 
 
@@ -221,7 +221,7 @@ def test_no_server_may_be_stopped_if_the_leader_answered_before_its_election(clu
         "quorum", "s2", s1=[answer(1, 8, leader=None), answer(1, 9)], s2=[answer(2, 8)], s3=[answer(3, 8)]
     )
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.CONFLICTING_VIEWS)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.CONFLICTING_VIEWS)
 
 
 @pytest.mark.parametrize("new_leader", [2, None])
@@ -245,7 +245,7 @@ def test_follower_that_names_another_leader_is_ready_only_with_the_entries_of_it
         "ready", "s3", s1=[answer(1, 8)], s2=[answer(2, 8)], s3=[answer(3, 2), answer(3, stored, leader=new_leader)]
     )
 
-    assert report.verdict.reason is reason
+    assert report.reason is reason
 
 
 # The leader of a server that is checked alone.

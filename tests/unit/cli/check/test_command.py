@@ -18,7 +18,7 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import SETTINGS, Setting
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SELF, Source
-from nomad_exporter.verdicts.report import CheckState
+from nomad_exporter.reports.report import CheckState
 from tests.support.answers import REFUSED, FakeClock
 from tests.support.fleets import AT, reading
 from tests.support.sentences import INTERNAL_ERROR, NOT_A_DURATION, error_text, ignored_beside_agents

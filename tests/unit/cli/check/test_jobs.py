@@ -11,11 +11,10 @@ import pytest
 
 from nomad_exporter.cli.check.jobs.regions import MAX_CLIENTS, choose_candidates
 from nomad_exporter.cli.check.jobs.run import JobsCheck
-from nomad_exporter.cli.check.result import downgrade_critical_jobs, format_jobs_json
 from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.report.answer import JobsReport
-from nomad_exporter.jobs.report.output import format_jobs_lines
+from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.nomad.agent import Address, Agent, Credentials
 from nomad_exporter.nomad.client.tls import Certificates
@@ -330,7 +329,7 @@ def test_bug_in_a_read_is_no_timeout(nomad: Nomad) -> None:
 def test_warning_replaces_critical_in_every_line_and_in_the_json(nomad: Nomad) -> None:
     nomad.jobs.put("web", wanted=2, summary={"Running": 1})
 
-    report = downgrade_critical_jobs(nomad.ask(S1))
+    report = nomad.ask(S1).downgraded()
     document = json.loads(format_jobs_json(report))
 
     assert [line.split()[0] for line in format_jobs_lines(report).splitlines()] == ["WARNING", "WARNING", "Remedy:"]

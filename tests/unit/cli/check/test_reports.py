@@ -14,8 +14,8 @@ from nomad_exporter.cli.check.reports import check, required_sources
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
+from nomad_exporter.reports.report import CheckState
 from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.report import CheckState
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.verdict import describe_failure
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
@@ -56,7 +56,7 @@ def test_different_leaders_conflict_at_once() -> None:
 
     report = report_of("quorum", server(1), other, server(3))
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.CONFLICTING_VIEWS)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.CONFLICTING_VIEWS)
 
 
 def test_details_and_ages_equal_those_of_path() -> None:
@@ -80,7 +80,7 @@ def test_findings_keep_order_of_fleet() -> None:
 def test_check_uses_configured_thresholds() -> None:
     late = client(numbers={"client.heartbeat_ttl": 12.0, "client.last_heartbeat": 25.0})
 
-    assert report_of("ready", late).verdict.reason is VerdictReason.SERVERS_UNREACHABLE
+    assert report_of("ready", late).reason is VerdictReason.SERVERS_UNREACHABLE
     assert report_of("ready", late, thresholds=replace(ONCE, heartbeat_grace=60.0)).state is CheckState.OK
 
 
@@ -91,7 +91,7 @@ def test_check_uses_configured_thresholds() -> None:
 def test_healthy_cluster_is_ok_for_every_question(question: str) -> None:
     report = report_of(question, server(1), server(2), server(3))
 
-    assert (report.state, report.verdict.reason) == (CheckState.OK, VerdictReason.OK)
+    assert (report.state, report.reason) == (CheckState.OK, VerdictReason.OK)
 
 
 FAILURES = {
@@ -119,7 +119,7 @@ def test_failure_has_one_state_for_every_question(question: str, failure: Failur
     report = report_of(question, failed(1, failure), server(2), server(3))
 
     assert report.state is state
-    assert describe_failure(failure) in report.verdict.message
+    assert describe_failure(failure) in report.message
 
 
 @pytest.mark.parametrize(("failure", "state"), FAILURES.values(), ids=FAILURES)
@@ -143,12 +143,12 @@ def test_every_response_of_nomad_is_live(failure: Failure, state: CheckState) ->
 def test_remedy_of_failed_poll_is_that_of_failure(
     question: str, failure: Failure, questions_with_yes: set[str]
 ) -> None:
-    verdict = report_of(question, failed(1, failure)).verdict
+    report = report_of(question, failed(1, failure))
 
     if question in questions_with_yes:
-        assert verdict.reason is VerdictReason.OK
+        assert report.reason is VerdictReason.OK
     else:
-        assert (verdict.ok, str(verdict.remedy)) == (False, FAILURE_REASONS[failure.reason].remedy)
+        assert (report.ok, str(report.remedy)) == (False, FAILURE_REASONS[failure.reason].remedy)
 
 
 @pytest.mark.parametrize("question", AGENT_QUESTIONS)
@@ -166,9 +166,9 @@ def test_remedy_of_failed_poll_is_that_of_failure(
 def test_message_does_not_repeat_the_reason(question: str, fleet: list[Snapshot]) -> None:
     result = check(question, fleet, [], AT, ONCE)
     for report in (*result.agents, *result.clusters):
-        repeated = str(report.verdict.reason).replace("_", " ")
-        assert repeated == "ok" or not report.verdict.message.lower().startswith(repeated)
-        assert f"{repeated}:" not in report.verdict.message
+        repeated = str(report.reason).replace("_", " ")
+        assert repeated == "ok" or not report.message.lower().startswith(repeated)
+        assert f"{repeated}:" not in report.message
 
 
 @pytest.mark.parametrize("question", AGENT_QUESTIONS)
@@ -176,68 +176,68 @@ def test_agent_that_was_not_polled_is_unknown(question: str) -> None:
     report = report_of(question, failed(1, NOT_POLLED), server(2), server(3))
 
     assert report.state is CheckState.UNKNOWN
-    assert "not polled" in report.verdict.message
-    assert report.verdict.remedy == NO_TIME_REMEDY
+    assert "not polled" in report.message
+    assert report.remedy == NO_TIME_REMEDY
 
 
 def test_dead_agent_is_critical_even_if_self_was_not_polled() -> None:
     report = report_of("ready", server(1, REFUSED, agent_self=NOT_POLLED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.UNRESPONSIVE)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.UNRESPONSIVE)
 
 
 def test_voter_that_was_not_polled_makes_quorum_unknown() -> None:
     report = report_of("quorum", server(1), server(2), failed(3, NOT_POLLED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
 
 
 def test_ready_is_unknown_if_self_is_denied() -> None:
     report = report_of("ready", server(1, agent_self=DENIED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.POLL_ERROR)
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, VerdictReason.POLL_ERROR)
 
 
 def test_unhealthy_server_is_critical_even_if_self_is_denied() -> None:
     report = report_of("ready", server(1, health({Role.SERVER: NO_LEADER}), agent_self=DENIED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.NO_LEADER)
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.NO_LEADER)
 
 
 def test_one_dead_server_of_three_makes_quorum_critical() -> None:
     report = report_of("quorum", server(1), server(2), failed(3, REFUSED))
 
     assert report.state is CheckState.CRITICAL
-    assert "refused" in report.verdict.message
+    assert "refused" in report.message
 
 
 def test_evidence_source_that_denies_access_makes_quorum_unknown() -> None:
     report = report_of("quorum", server(1), server(2), failed(3, DENIED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
-    assert report.verdict.message.endswith(f"Not reporting: s3 ({DENIED}).")
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
+    assert report.message.endswith(f"Not reporting: s3 ({DENIED}).")
 
 
 def test_quorum_is_unknown_if_members_are_denied() -> None:
     report = report_of("quorum", *(server(number, members=DENIED) for number in (1, 2, 3)))
 
-    assert (report.state, report.verdict.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
+    assert (report.state, report.reason) == (CheckState.UNKNOWN, VerdictReason.INSUFFICIENT_EVIDENCE)
 
 
 def test_message_names_each_failure_once() -> None:
     fleet = [server(1), *(failed(number, TIMED_OUT) for number in (2, 3)), failed(4, REFUSED)]
 
-    message = report_of("quorum", *fleet).verdict.message
+    message = report_of("quorum", *fleet).message
 
     assert message.endswith("Not reporting: s2, s3 (no complete response within 4s), s4 (connection refused).")
 
 
 def test_dead_agent_has_the_failure_once_and_its_remedy() -> None:
-    verdict = report_of("quorum", *(failed(number, REFUSED) for number in (1, 2, 3))).verdict
+    report = report_of("quorum", *(failed(number, REFUSED) for number in (1, 2, 3)))
 
-    assert verdict.message.endswith(" /v1/agent/self (connection refused).")
-    assert verdict.message.count("connection refused") == 1
-    assert str(verdict.remedy) == FAILURE_REASONS[FailureReason.REFUSED].remedy
+    assert report.message.endswith(" /v1/agent/self (connection refused).")
+    assert report.message.count("connection refused") == 1
+    assert str(report.remedy) == FAILURE_REASONS[FailureReason.REFUSED].remedy
 
 
 def test_dead_agent_outweighs_a_rejected_token() -> None:
@@ -249,7 +249,7 @@ def test_denied_access_is_irrelevant_if_evidence_suffices() -> None:
 
     report = report_of("quorum", *four_of_five, failed(5, DENIED))
 
-    assert (report.state, report.verdict.reason) == (CheckState.OK, VerdictReason.OK)
+    assert (report.state, report.reason) == (CheckState.OK, VerdictReason.OK)
 
 
 @pytest.mark.parametrize(
@@ -266,8 +266,8 @@ def test_dead_server_is_not_healthy_before_gossip_notices(thresholds: Thresholds
     report = report_of("quorum", *reporting, failed(3, REFUSED), thresholds=thresholds)
 
     assert before.state is CheckState.OK
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.INSUFFICIENT_EVIDENCE)
-    assert report.verdict.message.endswith("Not reporting: s3 (connection refused).")
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.INSUFFICIENT_EVIDENCE)
+    assert report.message.endswith("Not reporting: s3 (connection refused).")
 
 
 def test_dead_client_is_irrelevant_if_every_voter_responds() -> None:
@@ -276,19 +276,19 @@ def test_dead_client_is_irrelevant_if_every_voter_responds() -> None:
     report = report_of("quorum", server(1), server(2), server(3), failed(4, REFUSED), thresholds=trusting)
 
     assert report.state is CheckState.OK
-    assert "refused" not in report.verdict.message
+    assert "refused" not in report.message
 
 
 def test_client_may_be_stopped() -> None:
     report = report_of("quorum", client())
 
-    assert (report.state, report.verdict.reason) == (CheckState.OK, VerdictReason.NOT_A_VOTER)
+    assert (report.state, report.reason) == (CheckState.OK, VerdictReason.NOT_A_VOTER)
 
 
 def test_health_message_quotes_nomad() -> None:
     both = health({Role.SERVER: NO_LEADER, Role.CLIENT: HEALTHY})
     report = report_of("health", after_poll(Snapshot(agent("s1")), HEALTH, both))
 
-    assert (report.state, report.verdict.reason) == (CheckState.CRITICAL, VerdictReason.UNHEALTHY)
-    assert report.verdict.message == "Nomad reports client: ok; server: no leader."
+    assert (report.state, report.reason) == (CheckState.CRITICAL, VerdictReason.UNHEALTHY)
+    assert report.message == "Nomad reports client: ok; server: no leader."
     assert report.details == {"server_health": "no leader", "client_health": "ok"}

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 from itertools import product
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from nomad_exporter.cli.check.result import Result, downgrade_critical, format_json
+from nomad_exporter.cli.check.result import Result, format_json, format_text
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.report import CheckState, Report
-from nomad_exporter.verdicts.text_output import format_lines
-from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.reports.report import CheckState, Report
+from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 
 MESSAGES = {
     CheckState.OK: "The server can do its work.",
@@ -27,9 +24,21 @@ REASONS = {CheckState.OK: VerdictReason.OK, CheckState.UNKNOWN: VerdictReason.PO
 
 
 def report(agent: str, state: CheckState, message: str = "") -> Report:
-    verdict = Verdict(Question.READY, REASONS.get(state, VerdictReason.NO_LEADER), message or MESSAGES[state])
-    labels, ages = {"agent": agent}, {"poll": 0.12345}
-    return Report(agent, verdict, state, labels=labels, details={"voters": 3}, ages=ages)
+    reason = REASONS.get(state, VerdictReason.NO_LEADER)
+    return Report(
+        agent,
+        state,
+        reason,
+        message or MESSAGES[state],
+        Remedy(VERDICT_REASONS[reason].remedy),
+        labels={"agent": agent},
+        details={"voters": 3},
+        ages={"poll": 0.12345},
+    )
+
+
+def format_lines(question: str, agents: list[Report]) -> str:
+    return format_text(question, Result(agents))
 
 
 def test_line_of_ok_agent_has_no_reason() -> None:
@@ -54,10 +63,8 @@ def test_remedy_is_the_second_line() -> None:
     assert format_lines("ready", [report("s2", CheckState.CRITICAL)]).splitlines()[1:] == [f"  Remedy: {remedy}"]
 
 
-def test_own_remedy_replaces_the_remedy_of_the_reason() -> None:
-    failing = report("s2", CheckState.CRITICAL)
-    verdict = replace(failing.verdict, own_remedy=Remedy("Renew it."))
-    exact = failing._replace(verdict=verdict)
+def test_remedy_is_that_of_the_report() -> None:
+    exact = report("s2", CheckState.CRITICAL)._replace(remedy=Remedy("Renew it."))
 
     assert format_lines("ready", [exact]).endswith("\n  Remedy: Renew it.")
 
@@ -97,6 +104,23 @@ def test_agents_of_two_clusters_have_no_performance_data() -> None:
     assert "|" not in format_lines("quorum", reports)
 
 
+@pytest.mark.parametrize(
+    ("name", "label"),
+    [
+        pytest.param("east", "east", id="plain"),
+        pytest.param("it's", "it''s", id="quote"),
+        pytest.param("a|b", "a/b", id="bar"),
+        pytest.param("{env}", "{env}", id="braces"),
+        pytest.param("a{", "a{", id="one brace"),
+    ],
+)
+def test_performance_data_of_several_clusters_name_each_cluster(name: str, label: str) -> None:
+    clusters = [quorum_report(f"{cluster}/global", CheckState.OK, voters=3) for cluster in (name, "west")]
+    first_line = format_text("quorum", Result([], clusters)).splitlines()[0]
+
+    assert first_line.endswith(f" | '{label}/global voters'=3 'west/global voters'=3")
+
+
 @given(st.text(), st.text())
 def test_line_never_has_control_characters_or_bars(name: str, message: str) -> None:
     lines = format_lines("health", [report(name, CheckState.CRITICAL, message or "-")]).split("\n")
@@ -126,7 +150,7 @@ def test_states_are_exit_codes_of_nagios() -> None:
 
 
 def test_downgrade_changes_only_critical() -> None:
-    result = downgrade_critical(Result([report("s1", state) for state in CheckState]))
+    result = Result([report("s1", state) for state in CheckState]).downgraded()
 
     assert [downgraded.state for downgraded in result.reports] == [
         CheckState.OK,

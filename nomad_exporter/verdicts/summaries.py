@@ -1,4 +1,4 @@
-"""Reports as JSON objects, for the health endpoints and for ``check``."""
+"""Summaries of the reports on several agents or clusters, as JSON objects for probes and for ``check``."""
 
 from __future__ import annotations
 
@@ -6,34 +6,22 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from nomad_exporter.base.text import format_list
+from nomad_exporter.reports.report import CheckState, Report, to_dict
 from nomad_exporter.verdicts.details import NOMAD_HEALTH
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import Report
+from nomad_exporter.verdicts.report import build_gap_report
 from nomad_exporter.verdicts.verdict import Verdict
 
-# A summary does not show the question of these verdicts, so any question that fits the reason will do.
-_ALL_OK = Verdict(Question.LIVE, VerdictReason.OK, "")
-_NO_CLUSTER = Verdict(Question.QUORUM, VerdictReason.UNKNOWN, "Do not stop a server: no cluster is known.")
-_NO_AGENT = Verdict(Question.READY, VerdictReason.NOT_DISCOVERED, "No agent is known.")
+NO_AGENT = build_gap_report(Verdict(Question.READY, VerdictReason.NOT_DISCOVERED, "No agent is known."))
+"""The answer to any question if there is no agent to report on."""
+
+_NO_CLUSTER = build_gap_report(
+    Verdict(Question.QUORUM, VerdictReason.UNKNOWN, "Do not stop a server: no cluster is known.")
+)
+_ALL_OK = Report("all", CheckState.OK, VerdictReason.OK, message="")
 
 _CONDITIONS: Mapping[str, str] = {Question.QUORUM: "safe to stop", NOMAD_HEALTH: "healthy"}
 """What a summary calls an agent that is ok, by question. For any other question, the summary uses the question."""
-
-
-def to_dict(report: Report) -> Mapping[str, Any]:
-    """Return a report as a JSON object, with ages rounded to milliseconds."""
-    verdict = report.verdict
-    result: dict[str, Any] = {
-        "ok": verdict.ok,
-        **report.labels,
-        "reason": verdict.reason,
-        "message": verdict.message,
-        "remedy": str(verdict.remedy),
-        "details": report.details,
-    }
-    if report.ages is not None:
-        result["ages"] = {source: round(age, 3) for source, age in report.ages.items()}
-    return result
 
 
 def clusters_to_dict(reports: Sequence[Report]) -> Mapping[str, Any]:
@@ -51,12 +39,12 @@ def _summarize_clusters(reports: Sequence[Report]) -> Mapping[str, Any]:
     """Summarize the reports on clusters. The first report that is not ok decides the reason."""
     if not reports:
         return _summary(_NO_CLUSTER.message, _NO_CLUSTER)
-    failing = [report for report in reports if not report.verdict.ok]
+    failing = [report for report in reports if not report.ok]
     message = f"{len(reports) - len(failing)} of {len(reports)} clusters can lose any one voter."
     if not failing:
         return _summary(message, _ALL_OK)
-    names = [f"{report.name} ({report.verdict.reason})" for report in failing]
-    return _summary(f"{message} Not: {format_list(names)}.", failing[0].verdict)
+    names = [f"{report.name} ({report.reason})" for report in failing]
+    return _summary(f"{message} Not: {format_list(names)}.", failing[0])
 
 
 def summarize(question: str, agents: int, healthy: int, failing: Sequence[Report]) -> dict[str, Any]:
@@ -70,7 +58,7 @@ def summarize(question: str, agents: int, healthy: int, failing: Sequence[Report
     Raise ValueError if ``failing`` is empty although some agents are not healthy.
     """
     if not agents:
-        return _summary(_NO_AGENT.message, _NO_AGENT)
+        return _summary(NO_AGENT.message, NO_AGENT)
     if healthy < agents and not failing:
         raise ValueError(f"failing must have a report unless all agents are healthy (got {healthy} of {agents})")
     condition = _CONDITIONS.get(question, question)
@@ -80,11 +68,11 @@ def summarize(question: str, agents: int, healthy: int, failing: Sequence[Report
         message += ", one at a time"
     if not failing:
         return _summary(f"{message}.", _ALL_OK)
-    names = [f"{report.name} ({report.failure or report.verdict.reason})" for report in failing]
+    names = [f"{report.name} ({report.failure or report.reason})" for report in failing]
     omitted = agents - healthy - len(failing)
-    return _summary(f"{message}. Not {condition}: {format_list(names, omitted=omitted)}.", failing[0].verdict)
+    return _summary(f"{message}. Not {condition}: {format_list(names, omitted=omitted)}.", failing[0])
 
 
-def _summary(message: str, deciding: Verdict) -> dict[str, Any]:
-    """Return a summary with ``message``, and with the answer, the reason and the remedy of the ``deciding`` verdict."""
+def _summary(message: str, deciding: Report) -> dict[str, Any]:
+    """Return a summary with ``message``, and with the answer, the reason and the remedy of the ``deciding`` report."""
     return {"ok": deciding.ok, "reason": deciding.reason, "message": message, "remedy": str(deciding.remedy)}
