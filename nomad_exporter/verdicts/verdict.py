@@ -24,6 +24,8 @@ class Verdict:
     """A remedy for this situation; None if the general remedy of the reason applies."""
     not_checked: tuple[VerdictReason, ...] = ()
     """The problems that the exporter could not look for, so the agent may have them."""
+    named_failure: Failure | None = None
+    """The failed poll that the message of a quorum verdict describes, so that ``check`` does not repeat the failure."""
 
     @property
     def ok(self) -> bool:

@@ -36,9 +36,10 @@ class Failures:
     has_server_cut_short: bool = False
     """Whether a poll of a known server was cut short."""
 
-    def describe(self, message: str = "") -> str:
-        """Return the first few agents with their failures. Leave out the failures that ``message`` already names."""
-        described = (f"{names}{failure}" for failure, names in self.names.items() if failure not in message)
+    def describe(self, omit: Failure | None = None) -> str:
+        """Return the first few agents with their failures. Leave out the failures that read like ``omit``."""
+        omitted = in_brackets(omit)
+        described = (f"{names}{failure}" for failure, names in self.names.items() if failure != omitted)
         first_few = list(islice(described, MAX_LISTED + 1))
         return ", ".join(shorten(first_few))
 
@@ -90,7 +91,7 @@ def with_failed_servers(verdict: Verdict, servers: Failures) -> Verdict:
     is_explained = VERDICT_REASONS[verdict.reason].is_conclusive and verdict.reason is not VerdictReason.NO_LEADER
     if verdict.ok or is_explained:
         return verdict
-    description = servers.describe(verdict.message)
+    description = servers.describe(omit=verdict.named_failure)
     if not description:
         return verdict
     return replace(verdict, message=f"{verdict.message} Not reporting: {description}.")

@@ -106,9 +106,9 @@ def agent_verdict(
         message = "The agent reports that it is a server, but it is configured as a client."
         return quorum_verdict(VerdictReason.UNKNOWN, message, CORRECT_ROLE)
     if server is None:
-        cause = in_brackets(snapshot[SELF].failure)
-        message = f"The agent has not yet reported its cluster in /v1/agent/self{cause}."
-        return quorum_verdict(VerdictReason.UNKNOWN, message)
+        failure = snapshot[SELF].failure
+        message = f"The agent has not yet reported its cluster in /v1/agent/self{in_brackets(failure)}."
+        return quorum_verdict(VerdictReason.UNKNOWN, message, named_failure=failure)
     expected = snapshot.agent.registration
     if expected and not is_answer_of(expected, server.view.agent_self):
         message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."

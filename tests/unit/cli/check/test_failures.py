@@ -24,7 +24,7 @@ def test_agents_are_named_by_their_failure_unless_it_is_known() -> None:
     found = find_failures(failed(REFUSED, unresolved(2), REFUSED))
 
     assert found.describe() == "a1, a3 (connection refused), a2 (dns: unknown host a2)"
-    assert found.describe("No response (connection refused).") == "a2 (dns: unknown host a2)"
+    assert found.describe(omit=REFUSED) == "a2 (dns: unknown host a2)"
 
 
 def test_only_the_first_failures_are_named() -> None:
