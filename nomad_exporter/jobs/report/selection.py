@@ -60,8 +60,10 @@ def find_job(regions: Iterable[RegionJobs], job_id: str, namespace: str = "") ->
 
 
 def _find_in(known: JudgedJobs, job_id: str, namespace: str) -> list[JudgedJob]:
-    namespaces = [namespace] if namespace else known.tally_by_namespace
-    keys = (JobKey(name, job_id) for name in namespaces)
+    if namespace:
+        keys = [JobKey(namespace, job_id)]
+    else:
+        keys = [JobKey(name, job_id) for name in known.tally_by_namespace]
     return [known.by_key[key] for key in keys if key in known.by_key]
 
 

@@ -102,9 +102,11 @@ def _of_cluster(cluster: str, agents: Sequence[Snapshot]) -> Iterator[Access]:
         if not _leader_of(agent):
             cut_off[agent.known_region or guessed_region].append(agent)
     for name, members in cut_off.items():
-        is_covered = name in groups_by_region if name else bool(groups_by_region)
-        if not is_covered:
-            yield Access(RegionKey(cluster, name or UNKNOWN_REGION), gap=_explain_cut_off(members))
+        if name in groups_by_region:
+            continue
+        if not name and groups_by_region:
+            continue  # These agents may belong to a region that has a leader. ``find_unplaced`` names them.
+        yield Access(RegionKey(cluster, name or UNKNOWN_REGION), gap=_explain_cut_off(members))
 
 
 def _group_by_leader(agents: Iterable[Snapshot]) -> dict[str, list[list[Snapshot]]]:
