@@ -5,6 +5,7 @@ A function returns None if the general remedy in ``VERDICT_REASONS`` applies.
 
 from __future__ import annotations
 
+from nomad_exporter.base.text import format_list
 from nomad_exporter.nomad.models import RaftServer
 from nomad_exporter.reports.remedy import Remedy, nomad_command
 from nomad_exporter.verdicts.quorum.count import EvidenceSource
@@ -83,15 +84,21 @@ def shortage_remedy(state: QuorumState) -> Remedy | None:
         return Remedy(
             f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
         )
-    if state.count.healthy == state.count.total:
-        return Remedy(
-            "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
-        )
-    unresponsive = _lost_voters(state, Loss.UNRESPONSIVE)
-    if unresponsive:
-        names = format_names(state, unresponsive)
-        return Remedy(f"Do not stop any server that responds. Bring back {names} first, or add new servers.")
-    return None
+    # Autopilot soon removes a dead server from the voters. That must not change the advice.
+    silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent
+    if silent:
+        return _bring_back(format_list(sorted(silent)))
+    if state.count.healthy < state.count.total:
+        return None
+    if state.count.total < (state.expected or 0):
+        return _bring_back("the servers that are missing (nomad server members)")
+    return Remedy(
+        "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
+    )
+
+
+def _bring_back(servers: str) -> Remedy:
+    return Remedy(f"Do not stop any server that responds. Bring back {servers} first, or add new servers.")
 
 
 def _lost_voters(state: QuorumState, *losses: Loss) -> list[RaftServer]:

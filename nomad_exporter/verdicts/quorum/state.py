@@ -78,6 +78,8 @@ class QuorumState:
     """The number of servers in ``bootstrap_expect``."""
     agents: frozenset[str] = frozenset()
     """The names of the group's monitored servers."""
+    absent: tuple[str, ...] = ()
+    """Those of ``agents`` that do not respond and are no voters, as after autopilot has removed a dead server."""
     elected: Leader | None = None
     """The leader of the newest term that a server reports. This leader may be unhealthy."""
     oldest_evidence_age: float | None = None
@@ -212,12 +214,14 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
 
     healthy_views = [view for view in group if view.is_healthy]
+    unresponsive = {view.agent for view in group if view.is_unresponsive}
+    names = {voter: lookup.name(voter) for voter in authoritative.voters}
     return QuorumState(
         count=count_voters(evidence.values(), thresholds.trust_gossip),
         evidence=evidence,
         is_current=authoritative.is_fresh,
         region=authoritative.agent_self.region,
-        names={voter: lookup.name(voter) for voter in authoritative.voters},
+        names=names,
         lost=lost,
         unknown=unknown,
         basis=basis(evidence.values(), thresholds.trust_gossip),
@@ -229,6 +233,7 @@ def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, 
         has_lasting_conflict=has_lasting_conflict(group),
         expected=authoritative.agent_self.bootstrap_expect,
         agents=frozenset(view.agent for view in group),
+        absent=tuple(sorted(unresponsive - set(names.values()))),
         elected=find_elected_leader(group, lookup),
         oldest_evidence_age=max((view.health_age for view in healthy_views), default=None),
         confirmed_at=confirmed_at,
