@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.knowledge import Knowledge
+from nomad_exporter.conclusions.silent_clients import with_advice
 from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
 from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
@@ -20,9 +22,18 @@ def evaluate_agents(
 ) -> list[Evaluation]:
     """Return the verdicts about the agents in ``entries``, in the same order.
 
-    All monitored servers provide evidence for the verdict ``quorum``, even if they are not in ``entries``.
+    All monitored servers provide evidence for the verdict ``quorum``, even if they are not in ``entries``. The remedy
+    for a client that does not respond fits what the servers say about its node.
     """
-    selected = [entry.snapshot for entry in entries]
+    evaluations = _evaluate(known, [entry.snapshot for entry in entries], now, questions)
+    if any(evaluation.is_silent for evaluation in evaluations):
+        return with_advice(evaluations, known.nodes(now), now)
+    return evaluations
+
+
+def _evaluate(
+    known: Knowledge, selected: Sequence[Snapshot], now: Instant, questions: Collection[Question]
+) -> list[Evaluation]:
     if Question.QUORUM not in questions:
         return evaluate((), selected, now, known.thresholds, questions)
     fleet = [entry.snapshot for entry in known.store.entries()]

@@ -2,6 +2,8 @@
 
 The first agent keeps the name, and every other agent gets its ID appended. If a node is replaced by a new node with the
 same name, the new node is its *successor*, and takes over the name when the old node leaves the roster.
+
+The old node must go down within 10 minutes after the new node has appeared. Otherwise they are separate machines.
 """
 
 from __future__ import annotations

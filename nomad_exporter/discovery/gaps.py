@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
@@ -17,6 +18,16 @@ NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
     "exporter before you have started the seed or corrected its address."
 )
+
+
+class Gap(NamedTuple):
+    """Why discovery misses agents, or may miss them, and what to do about it."""
+
+    message: str
+    remedy: Remedy
+
+    def __str__(self) -> str:
+        return f"{self.message} {self.remedy}"
 
 
 def find_gap(question: Question, discoveries: Iterable[Discovery], names: Collection[str] = ()) -> Verdict | None:
@@ -58,7 +69,7 @@ def _find_refused_region(question: Question, discovery: Discovery) -> Verdict | 
     if not any(region.has_only_refused_servers for region in discovery.regions.values()):
         return None
     message = f"Every server of {discovery.cluster} is refused."
-    remedy = Remedy(" ".join(_describe_refusals(discovery)))
+    remedy = Remedy(" ".join(map(str, find_refusals(discovery))))
     return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
 
@@ -75,34 +86,30 @@ def _find_refused_agent(question: Question, discovery: Discovery, names: Collect
     return None
 
 
-def describe_gaps(discovery: Discovery) -> Iterator[str]:
-    """Yield a line for each problem of a discovery: its own failure, the seeds that fail, and the refused agents."""
+def find_failures(discovery: Discovery) -> Iterator[Gap]:
+    """Yield the failure of a discovery. Without one, yield the regions whose seeds fail, and the unknown seeds."""
+    cluster = discovery.cluster
     failure = discovery.failure
     if failure:
-        yield f"Discovery of {discovery.cluster} fails{in_brackets(failure)}. {failure_remedy(failure)}"
-    else:
-        yield from _describe_failed_seeds(discovery)
-    yield from _describe_refusals(discovery)
-
-
-def _describe_failed_seeds(discovery: Discovery) -> Iterator[str]:
-    """Yield a line for each region whose seeds all fail, and for each seed that has never answered."""
+        yield Gap(f"Discovery of {cluster} fails{in_brackets(failure)}.", Remedy(failure_remedy(failure)))
+        return
     for region in discovery.regions_without_seed:
         failure = discovery.first_seed_failure(region)
-        yield f"No seed of {discovery.cluster}/{region} answers{in_brackets(failure)}. {NO_SEED_REMEDY}"
+        yield Gap(f"No seed of {cluster}/{region} answers{in_brackets(failure)}.", Remedy(NO_SEED_REMEDY))
     for address, failure in discovery.failed_seeds.items():
         # Report a seed that never answered: it may be the only seed of its region.
         if address not in discovery.seed_infos:
-            yield f"A seed of {discovery.cluster} has never answered{in_brackets(failure)}."
+            message = f"A seed of {cluster} has never answered{in_brackets(failure)}."
+            yield Gap(message, Remedy(failure_remedy(failure)))
 
 
-def _describe_refusals(discovery: Discovery) -> Iterator[str]:
-    """Yield a line for each reason of a refusal, with the first agents that are refused for that reason."""
+def find_refusals(discovery: Discovery) -> Iterator[Gap]:
+    """Yield a gap for each reason of a refusal, with the first agents that are refused for that reason."""
     refused_agents = discovery.refused_agents
     for refusal, remedy in REFUSAL_REMEDIES.items():
         agents = [_describe_agent(agent) for agent, reason in refused_agents if reason is refusal]
         if agents:
-            yield f"Refused in {discovery.cluster} ({refusal}): {format_list(agents)}. {remedy}"
+            yield Gap(f"Refused in {discovery.cluster} ({refusal}): {format_list(agents)}.", Remedy(remedy))
 
 
 def _describe_agent(agent: DiscoveredAgent) -> str:

@@ -13,7 +13,7 @@ from nomad_exporter.verdicts.quorum.agent import ServerQuorum, agent_verdict, se
 from nomad_exporter.verdicts.quorum.client import NO_KNOWN_SERVERS, KnownServers, find_known_servers
 from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.ready import ready
-from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, Question
+from nomad_exporter.verdicts.reasons import NOT_POLLED_REASONS, Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Verdict
@@ -64,6 +64,19 @@ class Evaluation(NamedTuple):
         if self.is_readiness_known:
             return AgentState.NOT_READY
         return AgentState.UNKNOWN
+
+    @property
+    def first_no(self) -> Verdict | None:
+        """The verdict ``live`` if it is no, or else the verdict ``ready`` if that is no. None for a ready agent."""
+        for question in (Question.LIVE, Question.READY):
+            if not self.verdicts[question].ok:
+                return self.verdicts[question]
+        return None
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether a verdict is no because the agent does not respond."""
+        return VerdictReason.UNRESPONSIVE in [verdict.reason for verdict in self.verdicts.values()]
 
     @property
     def is_readiness_known(self) -> bool:

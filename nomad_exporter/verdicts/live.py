@@ -1,6 +1,9 @@
 """The live verdict: whether the agent responds, so that a restart would not help.
 
 The state of the agent's cluster never makes an agent not live.
+
+Polls without a response still count after a later poll that proves nothing, such as a failed name lookup. They expire
+after ``Thresholds.stall_timeout``.
 """
 
 from __future__ import annotations
@@ -19,20 +22,20 @@ ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad,
 
 _NEVER_REACHED_SERVER = Remedy(
     "Check that the agent runs (systemctl status nomad), because the servers need up to a minute to notice a failure. "
-    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
-    "list its address under agents in --config.file."
+    "If it works on its own machine, do not restart it: its HTTP API is not reachable from here. Check advertise.http "
+    "and the firewall, or list its address under agents in --config.file."
 )
 """The remedy if a discovered server has never answered at its address."""
 
 _NEVER_REACHED_CLIENT = Remedy(
     "Check that the agent runs (systemctl status nomad), because the servers may need minutes to notice a failure. "
-    "If it runs, do not restart it: its HTTP API is not reachable from here. Check advertise.http and the firewall, or "
-    "list its address under agents in --config.file. If the client is behind NAT, leave it out with "
-    "--nomad.discover-filter. The exporter then still reports what the servers say about its node."
+    "If it works on its own machine, do not restart it: its HTTP API is not reachable from here. Check advertise.http "
+    "and the firewall, or list its address under agents in --config.file. If the client is behind NAT, leave it out "
+    "with --nomad.discover-filter. The exporter then still reports what the servers say about its node."
 )
 """The remedy if a discovered client has never answered at its address."""
 
-_DISCONNECTED = Remedy(
+DISCONNECTED_REMEDY = Remedy(
     "Check the network to the client first, because the client and its allocations may still run. Start the agent "
     "only if it does not run (systemctl status nomad)."
 )
@@ -125,7 +128,7 @@ def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure
     if registration.status:
         with_status += f" The servers report the agent as {registration.status}."
     if registration.is_disconnected:
-        return Verdict(question, reason, with_status, _DISCONNECTED)
+        return Verdict(question, reason, with_status, DISCONNECTED_REMEDY)
     if registration.is_given_up:
         return Verdict(question, reason, with_status, remedy)
     if not _was_never_reached(snapshot):

@@ -1,6 +1,9 @@
 """The ready verdict: whether the agent can do its work.
 
 Unlike the live verdict, this verdict depends on the cluster. For example, a server is not ready during an election.
+
+A server that has closed an idle connection may have restarted with an empty disk, and would then reject valid tokens.
+If it keeps rejecting the token, it is not ready as soon as its last answer is too old.
 """
 
 from __future__ import annotations

@@ -120,8 +120,8 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
         (Question.LIVE, Question.READY),
         "The agent refuses or closes connections, or its polls time out. One failed poll makes the agent not ready; "
         "--verdict.failure-threshold failed polls in a row make it not live.",
-        "Check the agent's process (systemctl status nomad) and log, then start or restart the agent. If the process "
-        "is healthy, check the network between the exporter and the agent.",
+        "Check the agent's process (systemctl status nomad) and log. Start the agent if it does not run, and restart "
+        "it if it hangs. If it works on its own machine, do not restart it, but check the network from the exporter.",
     ),
     VerdictReason.POLL_ERROR: ReasonRow(
         (Question.LIVE, Question.READY),

@@ -12,7 +12,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
 from nomad_exporter.discovery.gaps import find_gap
 from nomad_exporter.metrics.render import Rendered
-from nomad_exporter.nodes.judge.texts import describe_node, node_command
+from nomad_exporter.nodes.judge.texts import describe_node, node_remedy
 from nomad_exporter.server.http import HTTPError, Request
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
@@ -69,15 +69,12 @@ def _require_agent(site: Site, name: str, clusters: Collection[str], now: Instan
 
 def _describe_unpolled_node(site: Site, name: str, clusters: Collection[str], now: Instant) -> str:
     """Return what the servers of these clusters say about the node with this name. Empty if they list no such node."""
-    nodes_by_region = site.nodes(now)
-    for region, nodes in nodes_by_region.items():
+    for region, nodes in site.nodes(now).items():
         if clusters and region.cluster not in clusters:
             continue
         judged = next((judged for judged in nodes.nodes if judged.node.name == name), None)
         if judged:
-            has_several_regions = sum(other.cluster == region.cluster for other in nodes_by_region) > 1
-            command = node_command("status", judged.node, region.name if has_several_regions else "")
-            return f"{describe_node(judged)} First look: {command}"
+            return f"{describe_node(judged)} {node_remedy(judged, region.name)}"
     return ""
 
 

@@ -20,6 +20,7 @@ from nomad_exporter.metrics.family import Lifetime
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nomad import failures
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
@@ -191,9 +192,7 @@ def test_claims_of_the_moment_are_documented() -> None:
 
 
 def test_what_each_poll_failure_proves_is_documented() -> None:
-    section = TEXTS["docs/architecture.md"].partition("## Evidence")[2].partition("\n## ")[0]
-
-    assert {reason for reason in FailureReason if f"`{reason}`" not in section} == set()
+    assert {reason for reason in FailureReason if f"`{reason}`" not in failures.__doc__} == set()
 
 
 @pytest.mark.parametrize(("path", "excerpt"), EXCERPTS, ids=[path for path, _ in EXCERPTS])
@@ -253,7 +252,7 @@ def test_faults_are_documented() -> None:
 
 
 def test_restart_proofs_are_documented() -> None:
-    section = TEXTS["docs/architecture.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
+    section = TEXTS["docs/metrics.md"].partition("### Restart proofs")[2].partition("\n## ")[0]
 
     assert re.findall(r"^\| `(\w+)`", section, re.MULTILINE) == ["refused", *PROOFS]
 

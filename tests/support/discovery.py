@@ -11,6 +11,9 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.kinds import Severity
+from nomad_exporter.conclusions.situation import whole_situation
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.refresh import refresh
@@ -118,9 +121,14 @@ class Watcher:
     def names(self):
         return " ".join(self.agents)
 
+    @property
+    def site(self):
+        return replace(site_of(self.store, regions=self.reader.regions), discoveries=[self.shown])
+
     def get(self, target, **headers):
-        return handle(
-            replace(site_of(self.store, regions=self.reader.regions), discoveries=[self.shown]),
-            get(target, **headers),
-            self.now(),
-        )
+        return handle(self.site, get(target, **headers), self.now())
+
+    def faults(self):
+        """Return the list of problems, without the notices."""
+        problems = find_problems(whole_situation(self.site, self.now()))
+        return [problem for problem in problems if problem.severity is not Severity.NOTICE]

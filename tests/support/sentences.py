@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import socket
 import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -25,12 +25,11 @@ from nomad_exporter.verdicts.cluster import ClusterState, cluster_states, cluste
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.verdicts.live import live
 from nomad_exporter.verdicts.ready import ready
-from nomad_exporter.web.status.headlines import cluster_headline
-from nomad_exporter.web.status.jobs import build_jobs_overview
 from tests.support.answers import health
-from tests.support.fleets import AT, THRESHOLDS, Fleet, after_poll, client, cluster, dead, leaderless
+from tests.support.fleets import AT, THRESHOLDS, Fleet, after_poll, client, cluster, leaderless
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, given_up
+from tests.support.situations import overview_of
 
 # Settings.
 
@@ -97,13 +96,6 @@ def unhealthy_server(message: str) -> str:
     return ready(after_poll(_SERVERS["s2"], HEALTH, answer), AT, THRESHOLDS).message
 
 
-def headline_without(lost: Sequence[str], voters: int = 3) -> str:
-    """Return the headline of the cluster ``default/global`` if the servers in ``lost`` do not respond."""
-    fleet = cluster(voters)
-    fleet |= {name: dead(fleet[name]) for name in lost}
-    return cluster_headline("default/global", _state_of(fleet), lost)
-
-
 AGENT_IS_LIVE = live(_SERVERS["s2"], AT, THRESHOLDS).message
 SERVER_IS_READY = ready(_SERVERS["s2"], AT, THRESHOLDS).message
 CLIENT_IS_READY = ready(client(), AT, THRESHOLDS).message
@@ -111,12 +103,10 @@ CLIENT_IS_READY = ready(client(), AT, THRESHOLDS).message
 CAN_LOSE_A_VOTER = cluster_verdict(_state_of(_SERVERS)).message
 """The message about a cluster of three healthy voters."""
 
-WORKS = headline_without([])
-NO_KNOWN_LEADER = cluster_headline(
-    "default/global", _state_of({name: leaderless(each) for name, each in _SERVERS.items()})
-)
-JOBS_NOT_MONITORED = build_jobs_overview([gap(GapReason.NOT_MONITORED)], NOW).unmonitored
+WORKS = overview_of(_SERVERS).headline
+NO_KNOWN_LEADER = overview_of({name: leaderless(each) for name, each in _SERVERS.items()}).headline
 
+JOBS_NOT_MONITORED = overview_of(jobs=[gap(GapReason.NOT_MONITORED)]).headline.removeprefix(f"{WORKS}; ")
 GIVEN_UP = judge_job(given_up(), NOW.wall).cause
 """The cause in the verdict about a service that is dead."""
 

@@ -98,7 +98,7 @@ def test_phone_separates_the_cells_of_jobs_and_nodes(chromium: Browser, tmp_path
         file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
 
         with opened(chromium, file.as_uri(), NARROW) as page:
-            assert_one_cell_per_line(page.page.get_by_role("table", name=name))
+            assert_one_cell_per_line(page.page.get_by_role("table", name="Problems"))
 
 
 def test_phone_keeps_the_headers_of_the_table_of_alerts(demo: Demo, chromium: Browser) -> None:
@@ -126,7 +126,7 @@ def test_filters_are_below_the_heading_of_the_agents(demo: Demo, chromium: Brows
 
 def test_remedy_links_the_recovery_guide_by_its_title(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
-        link = page.page.get_by_role("table", name="Clusters").get_by_role("link", name="outage recovery guide")
+        link = page.page.get_by_role("table", name="Problems").get_by_role("link", name="outage recovery guide")
 
         assert link.get_attribute("href") == OUTAGE_RECOVERY_GUIDE
 
@@ -226,7 +226,7 @@ def test_nodes_with_odd_names_are_accessible_and_fit(
     file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
-        assert MARKUP in page.page.get_by_role("table", name="Nodes").inner_text()
+        assert MARKUP in page.page.get_by_role("table", name="Problems").inner_text()
         assert page.accessibility_problems() == []
         assert (page.requests, page.console) == ([file.as_uri()], [])
         assert page.width <= width

@@ -21,7 +21,9 @@ from nomad_exporter.cli.check.failures import (
     with_failed_servers,
     with_remedy_for_failures,
 )
+from nomad_exporter.cli.check.nodes import ListedNodes
 from nomad_exporter.cli.check.result import Result
+from nomad_exporter.conclusions.silent_clients import with_advice
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
 from nomad_exporter.reports.report import Report
@@ -49,11 +51,14 @@ def check(
     now: Instant,
     thresholds: Thresholds,
     configured: Collection[Agent] = (),
+    *,
+    nodes: ListedNodes | None = None,
 ) -> Result:
     """Answer a question about the agents with these ``names``, or about the whole ``fleet`` if ``names`` is empty.
 
     As at ``/health/quorum``, a question about the quorum of several agents without names is about their clusters.
-    ``configured`` are all agents, including the clients that were not polled for the quorum.
+    ``configured`` are all agents, including the clients that were not polled for the quorum. The ``nodes`` may
+    explain why a client does not respond.
     """
     settled = [_as_settled(snapshot) for snapshot in fleet]
     # The exporter wants two answers in a row that lack the leader's entries before it concludes that a server does not
@@ -62,7 +67,7 @@ def check(
     wanted_names = frozenset(names)
     selected = [snapshot for snapshot in settled if not names or snapshot.agent.name in wanted_names]
     questions = [] if question == NOMAD_HEALTH else [Question(question)]
-    evaluations = evaluate(settled, selected, now, thresholds, questions)
+    evaluations = with_advice(evaluate(settled, selected, now, thresholds, questions), nodes or {}, now)
     agents = _report_agents(question, evaluations, settled, now)
     is_about_clusters = question == Question.QUORUM and not names and len(configured or fleet) != 1
     if not is_about_clusters:

@@ -9,6 +9,7 @@ from functools import cache
 from nomad_exporter.base import clock
 from nomad_exporter.cli.check import collect, reports
 from nomad_exporter.cli.check.budget import polling_seconds
+from nomad_exporter.cli.check.nodes import note_lines
 from nomad_exporter.cli.check.result import Result
 from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, require_agents
@@ -42,11 +43,11 @@ def run_check(
         require_agents(names, search.agents)
         agents = agents_to_poll(question, names, search.agents)
         fleet = collect.poll_agents(agents, search.agents, sources, seconds_left, warn_once)
-        return reports.check(question, fleet, names, clock.now(), thresholds, search.agents)
+        return reports.check(question, fleet, names, clock.now(), thresholds, search.agents, nodes=search.nodes)
 
     if wait_seconds is None:
         result = attempt(max_seconds=attempt_seconds)
     else:
         result = wait(attempt, clock.now, time.sleep, seconds=wait_seconds)
     print_warnings(search.warnings)
-    return replace(result, notes=search.notes_about_nodes())
+    return replace(result, notes=list(note_lines(search.nodes, names)))

@@ -10,10 +10,10 @@ from dataclasses import replace
 
 from nomad_exporter.base.clock import now
 from nomad_exporter.base.text import format_list, list_known
-from nomad_exporter.cli.check.nodes import explain_unpolled, list_regions, note_lines
+from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
 from nomad_exporter.discovery.cluster import Discovery, by_cluster, with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
-from nomad_exporter.discovery.gaps import describe_gaps, find_gap
+from nomad_exporter.discovery.gaps import find_failures, find_gap, find_refusals
 from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
@@ -39,10 +39,12 @@ class Search:
     """Finds the agents that are needed to answer a ``question`` about the agents with these ``names``.
 
     ``agents`` holds the ``listed`` agents, and the agents that the newest ``run`` has discovered from the ``seeds``.
+    ``nodes`` holds the nodes that it has listed. There are none for the quorum, which does not depend on nodes.
     """
 
     def __init__(self, listed: Sequence[Agent], seeds: Iterable[Seed], question: str, names: Collection[str]) -> None:
         self.agents = listed
+        self.nodes: ListedNodes = {}
         self._listed = listed
         # ``live`` and ``health`` need the same discovery as ``ready``, because all three depend only on the selected
         # agents. Only the quorum depends on other agents.
@@ -70,6 +72,7 @@ class Search:
             self._discover_for_quorum(context)
         else:
             self._discover(self._seeds, context)
+            self.nodes = list_nodes(self._distinct, now().wall)
         seconds_used = min(now().since(began), seconds * DISCOVERY_SHARE)
         return round(seconds - seconds_used, 2)
 
@@ -137,7 +140,7 @@ class Search:
 
     def _explain_unknown(self, name: str) -> Verdict:
         """Return a verdict with the most likely reason why no agent has this name."""
-        gone = explain_unpolled(self._question, list_regions(self._distinct, now().wall), name)
+        gone = explain_unpolled(self._question, list_nodes(self._distinct, now().wall, only_current=False), name)
         if gone:
             return gone
         gap = find_gap(Question.READY, self._distinct, [name])
@@ -148,12 +151,6 @@ class Search:
         remedy = Remedy("Check --agent, or wait for the agent to join.")
         return Verdict(self._question, VerdictReason.NOT_DISCOVERED, message, remedy)
 
-    def notes_about_nodes(self) -> list[str]:
-        """Return the lines about the nodes that need attention. There are none for the quorum, which reads no nodes."""
-        if self._question is Question.QUORUM:
-            return []
-        return list(note_lines(list_regions(self._distinct, now().wall), self._names))
-
     @property
     def warnings(self) -> list[str]:
         """The problems of discovery that the result of the check does not already report."""
@@ -162,7 +159,7 @@ class Search:
         exposed: list[str] = []
         for discovery in self._distinct:
             if not (discovery.failure and is_gap_reported):
-                lines += describe_gaps(discovery)
+                lines += map(str, [*find_failures(discovery), *find_refusals(discovery)])
             exposed += agents_with_exposed_credentials(discovery)
         if exposed:
             lines.append(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 
-from nomad_exporter.base.text import format_count, format_list, printable
+from nomad_exporter.base.text import MAX_KNOWN, format_count, format_list, printable
 from nomad_exporter.jobs.read.model import Group, Job, PlacementReason
 
 PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
@@ -32,6 +32,12 @@ def format_time(timestamp: float) -> str:
 def join_causes(*causes: str) -> str:
     """Join the fragments that are not empty."""
     return "; ".join(cause for cause in causes if cause)
+
+
+def name_namespaces(names: Sequence[str]) -> str:
+    """Return ``the namespace shop`` or ``the namespaces lab, shop``."""
+    noun = "namespace" if len(names) == 1 else "namespaces"
+    return f"the {noun} {format_list(names, limit=MAX_KNOWN)}"
 
 
 def name_groups(job: Job, groups: Sequence[Group]) -> str:

@@ -1,4 +1,8 @@
-"""Joins the answers of all endpoints into one ``Job`` for each listed job."""
+"""Joins the answers of all endpoints into one ``Job`` for each listed job.
+
+Nomad's garbage collection deletes finished periodic runs and failed deployments. So these results, and nothing else,
+are carried over from the previous read.
+"""
 
 from __future__ import annotations
 

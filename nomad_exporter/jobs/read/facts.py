@@ -1,4 +1,8 @@
-"""The cache of the facts that take one request for each job. A fact is read again when its job changes."""
+"""The cache of the facts that take one request for each job. A fact is read again when its job changes.
+
+An answer is dropped as soon as the list shows that its job has changed. So if the new counts of a job cannot be read,
+the job has the state ``unread`` instead of outdated counts.
+"""
 
 from __future__ import annotations
 

@@ -30,6 +30,12 @@ class NodeCondition(StrEnum):
     """The servers have not reported a known status."""
 
 
+MAINTENANCE = frozenset({NodeCondition.INELIGIBLE, NodeCondition.DRAINING})
+"""The conditions of a node that sends heartbeats, but gets no new allocations."""
+
+RUNNING = MAINTENANCE | {NodeCondition.READY}
+"""The conditions of a node that sends heartbeats."""
+
 MISSING = frozenset({NodeCondition.LOST, NodeCondition.DISCONNECTED})
 """The conditions of a node that should work and sends no heartbeats."""
 

@@ -4,6 +4,10 @@ Nomad does not know that one machine replaces another, so the exporter counts. A
 the same datacenter, node pool and class. A fleet that refills then has no lost nodes, and a fleet that shrinks has as
 many as it lacks. A new node can also replace a drained node. Otherwise the new machine of a planned exchange would
 count as the replacement of an unrelated lost node.
+
+Dead nodes are first paired with the nodes that registered shortly before or after the loss, the oldest loss first. That
+needs the times of these events. The remaining dead nodes are paired with nodes that registered at any time after the
+loss, the newest loss first. That needs only the order of the events, which the Raft indexes in the list give.
 """
 
 from __future__ import annotations

@@ -1,31 +1,70 @@
-"""The pieces of which the texts about nodes are made, for the status page, the probes and ``check``."""
+"""What is said about a node and what to do about it, on the status page, by the probes and by ``check``."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode
-from nomad_exporter.nodes.read.node import Driver, Node
-from nomad_exporter.reports.remedy import nomad_command
+from nomad_exporter.nodes.read.node import Driver
+from nomad_exporter.reports.remedy import Remedy, nomad_command
+from nomad_exporter.verdicts.live import DISCONNECTED_REMEDY
 
-_CONCLUSIONS: Mapping[NodeCondition, str] = {
-    NodeCondition.LOST: "It was not drained, and no new node is known to replace it.",
-    NodeCondition.DISCONNECTED: "It has missed its heartbeats, and Nomad waits for it to return.",
-    NodeCondition.DRAINED: "It was drained.",
-    NodeCondition.REPLACED: "A new node has taken its place.",
-    NodeCondition.DRAINING: "It is being drained.",
-    NodeCondition.INELIGIBLE: "It is ineligible for new allocations.",
+NO_REPAIR = "The client needs no repair."
+
+
+class _Texts(NamedTuple):
+    """What a condition adds to the status that the servers report, and what to do about the node."""
+
+    conclusion: str
+    advice: str
+    action: str = ""
+    """The subcommand that carries out the advice. Empty if the remedy only shows the node's status."""
+
+
+_TEXTS: Mapping[NodeCondition, _Texts] = {
+    NodeCondition.LOST: _Texts(
+        "It was not drained, and no new node is known to replace it.",
+        "Check the machine and its Nomad process (systemctl status nomad). If the machine is gone, add a client.",
+    ),
+    NodeCondition.DISCONNECTED: _Texts(
+        "It has missed its heartbeats, and Nomad waits for it to return.",
+        DISCONNECTED_REMEDY.advice,
+    ),
+    NodeCondition.DRAINED: _Texts("It was drained.", NO_REPAIR),
+    NodeCondition.REPLACED: _Texts("A new node has taken its place.", NO_REPAIR),
+    NodeCondition.DRAINING: _Texts(
+        "It is being drained.", "If the drain does not end, look at the allocations that are left on the node."
+    ),
+    NodeCondition.INELIGIBLE: _Texts(
+        "It is ineligible for new allocations.",
+        "When the maintenance is over, make the node eligible again.",
+        action="node eligibility -enable",
+    ),
 }
-"""What a condition adds to the status that the servers report."""
+
+_NO_CONCLUSION = _Texts("", "Ask Nomad about the node.")
+
+_DRIVER_ADVICE = (
+    "Nomad places no task that needs an unhealthy driver on the node. Check the service behind the driver, such as "
+    "the Docker daemon."
+)
 
 
 def describe_node(judged: JudgedNode) -> str:
     """Return sentences that say how the servers list a client, and what the exporter concludes from that."""
     node = judged.node
     listing = f"as {node.status}" if node.status else "without a known status"
-    conclusion = _CONCLUSIONS.get(judged.condition, "")
+    conclusion = _TEXTS.get(judged.condition, _NO_CONCLUSION).conclusion
     return f"The servers list the client {node.name} {listing}. {conclusion}".rstrip()
+
+
+def node_remedy(judged: JudgedNode, region: str) -> Remedy:
+    """Return what to do about the condition of a node."""
+    texts = _TEXTS.get(judged.condition, _NO_CONCLUSION)
+    command = nomad_command(texts.action or "node status", judged.node.id, region=region)
+    return Remedy(texts.advice, command, is_action=bool(texts.action))
 
 
 def describe_driver(driver: Driver) -> str:
@@ -33,6 +72,6 @@ def describe_driver(driver: Driver) -> str:
     return f"{driver.name}: {driver.description}" if driver.description else driver.name
 
 
-def node_command(subcommand: str, node: Node, region: str = "") -> str:
-    """Return ``nomad node SUBCOMMAND`` for a node, quoted for a shell. Name the ``region`` if it is given."""
-    return nomad_command(f"node {subcommand}", node.id, region=region)
+def driver_remedy(judged: JudgedNode, region: str) -> Remedy:
+    """Return what to do about the unhealthy drivers of a node."""
+    return Remedy(_DRIVER_ADVICE, nomad_command("node status -verbose", judged.node.id, region=region))

@@ -58,6 +58,11 @@ class JudgedNodes:
     """The ID of the node that has taken the place of a dead node, by the dead node's ID."""
 
     @cached_property
+    def by_id(self) -> Mapping[str, JudgedNode]:
+        """The nodes by their IDs."""
+        return {judged.node.id: judged for judged in self.nodes}
+
+    @cached_property
     def counts(self) -> Mapping[NodeCondition, int]:
         """The number of nodes in each condition, zeros included."""
         tally = Counter(judged.condition for judged in self.nodes)

@@ -1,4 +1,8 @@
-"""The requests for the history of nodes, which follow the request for the list of nodes."""
+"""The requests for the history of nodes, which follow the request for the list of nodes.
+
+They use at most half of the time until the read's deadline, and the next read sends the remaining requests. After the
+last request, the judge pairs all dead nodes with their replacements again.
+"""
 
 from __future__ import annotations
 

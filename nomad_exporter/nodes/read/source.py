@@ -1,4 +1,9 @@
-"""The requests for the list of nodes, and the decoding of its pages."""
+"""The requests for the list of nodes, and the decoding of its pages.
+
+The first request asks for a single node, to see whether the list's Raft index has changed. In a busy cluster it always
+has, because every update of an allocation raises it. The whole list then follows in pages, compressed with gzip. If no
+node has changed, no node is judged or rendered again, and discovery does not repeat its filters.
+"""
 
 from __future__ import annotations
 

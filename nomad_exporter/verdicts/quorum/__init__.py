@@ -23,4 +23,17 @@ A monitored agent that has not answered as a server has no view. Two words descr
 
 - *unseen*: discovery knows which server the agent is, so only that voter lacks evidence.
 - *unidentified*: the agent is listed in the configuration and may be a server. It may be any voter without a view.
+
+Missing and doubtful answers count as follows:
+
+- A server that knows no leader is unknown, because an election may be in progress. What it reports about other servers
+  in gossip is ignored. A server is also unknown if agents with different IDs answer at its address in turn.
+- After a refused connection, a 502 or a 503, a server may have restarted as a non-voter. Its last answer to ``self`` is
+  then no longer valid. So is autopilot's report if its last contact with a server has not changed after 5 seconds.
+- A listed agent that has never answered may be a server, unless its ``role`` is ``client``. With a ``role`` but no
+  ``region``, it counts in its cluster's region if exactly one is known. Otherwise it counts in the region ``unknown``.
+- If a discovered server has never answered, discovery may have guessed a wrong address. So polls without a response
+  make it unhealthy only if gossip does not report it as alive.
+- After a cluster was rebuilt, the last answer of a dead server still describes the old cluster. If that server was
+  discovered, and gossip says that it has failed or left, its answer does not count as a second cluster.
 """

@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from urllib.parse import urlencode
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.situation import (
+    Situation,
+    in_clusters,
+    situation_of_agents,
+    whole_situation,
+    with_roles,
+)
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.evaluate import AgentState, Evaluation, evaluate
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import agent_facts
-from nomad_exporter.web.status.jobs import build_jobs_overview
 from nomad_exporter.web.status.links import DEFAULT_REFRESH, agent_query, filter_links, refresh_links, url_with
-from nomad_exporter.web.status.names import Names
-from nomad_exporter.web.status.node_regions import find_region_nodes
-from nomad_exporter.web.status.nodes import build_nodes_overview, build_overview_of_named
-from nomad_exporter.web.status.overview import Overview, Selection, build_overview
+from nomad_exporter.web.status.names import Names, region_name
+from nomad_exporter.web.status.overview import Overview, build_overview
 from nomad_exporter.web.status.plain_text import render_text
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
-from nomad_exporter.web.status.silent_clients import find_silences, node_id_of, with_advice, without_retired
 from nomad_exporter.web.status.times import time_text
 from nomad_exporter.web.templates import accepts_html, render_html
 
@@ -37,60 +37,42 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
 
     Raises HTTPError for an unknown agent or cluster, and for an invalid value of a parameter.
     """
-    selection = _selection(site, request)
+    states = enum_parameter(AgentState, "state", request.query_params)
     refresh = _refresh(request)
-    has_all_rows = "all" in request.query_params
-    evaluations = evaluate_agents(site, select_agents(site, request, now), now)
-    silences = find_silences(evaluations, site.nodes(now), now)
-    evaluations = with_advice(evaluations, silences)
+    situation = _selected_situation(site, request, now)
+    overview = build_overview(situation, find_problems(situation), states, has_all_rows="all" in request.query_params)
+
+    named_agents = set()
     if request.query_params.get("agent"):
-        named_agents = {evaluation.snapshot.agent.key for evaluation in evaluations}
-        clusters = _clusters_of(site, named_agents, now)
-        discoveries = []
-        regions = []
-        node_ids = {node_id_of(evaluation.snapshot) for evaluation in evaluations}
-        nodes = build_overview_of_named(find_region_nodes(site, clusters, now), node_ids, now)
-    else:
-        named_agents = set()
-        clusters = evaluate_clusters(site, without_retired(evaluations, silences), now)
-        discoveries = site.discoveries_of(selection.clusters)
-        regions = [entry for entry in site.jobs(now) if selection.has_cluster(entry.region.cluster)]
-        selected_clusters = [cluster for cluster in clusters if selection.has_cluster(cluster.name)]
-        nodes = build_nodes_overview(find_region_nodes(site, selected_clusters, now), now, has_all_rows=has_all_rows)
-    overview = build_overview(
-        evaluations,
-        [cluster for cluster in clusters if cluster.is_polled],
-        selection,
-        site.fleet_state(),
-        now,
-        has_all_rows=has_all_rows,
-        has_cluster_rows=not named_agents,
-        discoveries=discoveries,
-        nodes=nodes,
-        silences=silences,
-        jobs=build_jobs_overview(regions, now, has_all_rows=has_all_rows),
-    )
+        named_agents = {evaluation.snapshot.agent.key for evaluation in situation.agents}
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
-    facts = _facts(site, evaluations, overview, now)
+    facts = _facts(site, overview, now)
+
     if accepts_html(request):
         page = _render_html(routes, site, request, overview, facts, changes, now)
         if refresh != "off":
             page = page.with_header("Refresh", refresh)
     else:
-        page = render_text(overview, evaluations, selection, facts, changes, now, shared_names=names.shared)
+        page = render_text(overview, facts, changes, now, shared_names=names.shared)
     return page.with_header("Vary", "Accept")
 
 
-def _selection(site: Site, request: Request) -> Selection:
-    parameters = request.query_params
-    clusters = parameters.get("cluster", [])
+def _selected_situation(site: Site, request: Request, now: Instant) -> Situation:
+    """Return the situation that ``?agent``, ``?cluster`` and ``?role`` select."""
+    clusters = request.query_params.get("cluster", [])
     require_clusters(site, clusters)
-    return Selection(
-        clusters=frozenset(clusters),
-        roles=enum_parameter(Role, "role", parameters),
-        states=enum_parameter(AgentState, "state", parameters),
-    )
+    roles = enum_parameter(Role, "role", request.query_params)
+
+    if request.query_params.get("agent"):
+        situation = situation_of_agents(site, select_agents(site, request, now), now)
+    else:
+        situation = whole_situation(site, now)
+    if clusters:
+        situation = in_clusters(situation, frozenset(clusters))
+    if roles:
+        situation = with_roles(situation, roles)
+    return situation
 
 
 def _refresh(request: Request) -> str:
@@ -103,21 +85,11 @@ def _refresh(request: Request) -> str:
     raise HTTPError(400, f"refresh must be off or 1 to 3600 seconds (got {value!r})")
 
 
-def _clusters_of(site: Site, agents: Iterable[AgentKey], now: Instant) -> list[ClusterState]:
-    """Return the states of the clusters to which the ``agents`` belong. Only servers are evaluated for this."""
-    cluster_names = {cluster for cluster, _ in agents}
-    fleet = [entry.snapshot for entry in site.store.entries() if entry.snapshot.agent.cluster in cluster_names]
-    servers = [snapshot for snapshot in fleet if snapshot.known_roles != {Role.CLIENT}]
-    evaluations = evaluate(servers, servers, now, site.thresholds, [Question.QUORUM])
-    return evaluate_clusters(site, evaluations, now)
-
-
-def _facts(site: Site, evaluations: Iterable[Evaluation], overview: Overview, now: Instant) -> Mapping[str, str]:
+def _facts(site: Site, overview: Overview, now: Instant) -> Mapping[str, str]:
     """Return the facts about the only agent on the page. Return nothing unless the page shows exactly one agent."""
-    only_agent = overview.only_agent
-    if only_agent is None:
+    if len(overview.agents) != 1:
         return {}
-    evaluation = next(candidate for candidate in evaluations if candidate.snapshot.agent.key == only_agent.key)
+    [evaluation] = overview.agents
     return agent_facts(evaluation.snapshot, _find_leader(site, evaluation), now)
 
 
@@ -145,6 +117,7 @@ def _render_html(
         filters=filter_links(site, request, overview),
         refresh_links=refresh_links(request),
         facts=facts,
+        region_name=region_name,
         changes=changes,
         routes=routes,
         agent_query=partial(agent_query, site.store.shared_names),

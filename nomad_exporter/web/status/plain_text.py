@@ -7,19 +7,16 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.nomad.agent import unique_name
-from nomad_exporter.reports.lines import remedy_lines, report_lines, to_plain_text
+from nomad_exporter.reports.lines import report_lines, to_plain_text
 from nomad_exporter.reports.report import worst_first
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.jobs import JobList, JobsOverview
-from nomad_exporter.web.status.nodes import NodesOverview
-from nomad_exporter.web.status.overview import Overview, Selection
+from nomad_exporter.web.status.overview import Overview
+from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
 from nomad_exporter.web.status.rows import AgentRow
-from nomad_exporter.web.status.silent_clients import RETIRED
 from nomad_exporter.web.status.strips import Strip
 
 MAX_WIDTH = 120
@@ -33,42 +30,23 @@ LEGEND = "Last hour, 2 minutes a character (X bad, ! impaired, ? unknown, . good
 
 def render_text(
     overview: Overview,
-    evaluations: Iterable[Evaluation],
-    selection: Selection,
     facts: Mapping[str, str],
     changes: Sequence[ChangeRow],
     now: Instant,
     *,
     shared_names: Container[str] = (),
 ) -> Response:
-    """Return the page: the headline, the clusters, the nodes, the agents, the last hour, the changes and the facts.
-
-    The jobs precede the agents if something is wrong with them, and follow the agents otherwise.
-    """
-    state_lines = [printable(f"Status: {STATUS_WORDS[overview.tone]}: {overview.headline}"), *_cluster_lines(overview)]
-    if overview.gap:
-        state_lines.append(to_plain_text(overview.gap))
-    state_lines.extend(to_plain_text(note) for note in overview.notes)
-    for warning in overview.token_warnings:
-        state_lines.append(to_plain_text(f"Warning: {warning.text}"))
-        state_lines.append(f"  Remedy: {warning.remedy}")
-    # A vertical bar in an ID must stay, or a command would be about another node or job.
-    state_lines.extend(printable(line) for line in _nodes_lines(overview.nodes))
-    jobs_lines = [printable(line) for line in _jobs_lines(overview.jobs)]
-    are_jobs_fine = overview.jobs.tone is Tone.OK
-    if not are_jobs_fine:
-        state_lines.extend(jobs_lines)
+    """Return the page: the headline, the problems, the clusters, the notices, the agents, and then the past."""
     reports = [
         build_report(evaluation, Question.READY, now, is_proven=evaluation.is_readiness_known, shared=shared_names)
-        for evaluation in evaluations
-        if selection.includes(evaluation.snapshot) and selection.has_state(evaluation.state)
+        for evaluation in overview.agents
     ]
-    if reports:
-        reports = worst_first(reports)
-        state_lines.extend([*report_lines(Question.READY, reports), *remedy_lines(reports)])
     sections = [
-        state_lines,
-        jobs_lines if are_jobs_fine else [],
+        [printable(f"Status: {STATUS_WORDS[overview.tone]}: {overview.headline}")],
+        _problems_section("Problems:", overview.problems),
+        [*_cluster_lines(overview), *_jobs_lines(overview)],
+        _problems_section("Notices:", overview.notices),
+        report_lines(Question.READY, worst_first(reports)),
         _section(LEGEND, _strip_lines(overview, shared_names)),
         _section("Recent changes:", map(_change_line, changes)),
         _section("Values:", _fact_lines(overview, facts)),
@@ -78,16 +56,14 @@ def render_text(
 
 
 def _cluster_lines(overview: Overview) -> Iterator[str]:
-    """Yield the lines of each cluster: its state, the remedy, its nodes, its leader, and which servers may stop."""
+    """Yield the lines of each cluster: its state, its nodes, its leader, and which servers may stop."""
     voters = _voters_by_cluster(overview)
     for row in overview.clusters:
         if not row.status:
             continue
-        yield to_plain_text(f"Cluster {row.full_name}: {row.status}: {row.message}")
-        if row.advice:
-            yield to_plain_text(f"  Remedy for {row.full_name}: {row.advice.remedy}")
+        yield to_plain_text(f"Cluster {row.full_name}: {row.status}: {row.verdict.message}")
         if row.nodes:
-            yield to_plain_text(f"  Nodes of {row.full_name}: {', '.join(row.nodes.numbers)}")
+            yield to_plain_text(f"  Nodes of {row.full_name}: {', '.join(row.nodes)}")
         leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
         if row.name in voters:
             # A dead server may be restarted, but it must not look like a server that the cluster can spare.
@@ -96,40 +72,37 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
         yield to_plain_text(leader_line)
 
 
-def _nodes_lines(nodes: NodesOverview) -> Iterator[str]:
-    """Yield the lines of the nodes that need attention, with a command for each node and a remedy for each group."""
-    for group in nodes.groups:
-        for row in group.rows:
-            finding = f"{group.finding} {row.details or row.duration}"
-            placement = f" ({row.placement})" if row.placement else ""
-            yield f"Node {row.full_name}{placement}: {finding}"
-            yield f"  {row.command}"
-        if group.omitted:
-            yield f"Nodes not listed ({group.finding}): {group.omitted} more"
-        yield f"  Remedy ({group.finding}): {group.remedy}"
+def _jobs_lines(overview: Overview) -> Iterator[str]:
+    for region, numbers in overview.jobs.items():
+        yield printable(f"Jobs of {region.cluster}/{region.name}: {numbers}")
 
 
-def _jobs_lines(jobs: JobsOverview) -> Iterator[str]:
-    """Yield the lines of the jobs that need attention, of the deployments, and of each region."""
-    yield from _job_list_lines(jobs.problems, "needing attention")
-    yield from _job_list_lines(jobs.deployments, "with a deployment")
-    for region in jobs.regions:
-        summary = f"{region.gap_text}: {region.summary}" if region.gap else region.summary
-        yield f"Jobs of {region.full_name}: {summary}"
-        if region.remedy:
-            yield f"  Remedy: {region.remedy}"
-        for note in region.notes:
-            yield f"  {note.text} {note.remedy}".rstrip()
+def _problems_section(title: str, problems: ProblemList) -> list[str]:
+    """Return the title and the lines of each group. Return nothing if there is no problem."""
+    if not problems.groups:
+        return []
+    lines = [title]
+    for group in problems.groups:
+        indent = "  " * (1 + 2 * group.depth)
+        # A vertical bar in an ID must stay, or a command would be about another node or job.
+        lines += [indent + printable(line) for line in _group_lines(group)]
+    if problems.omitted:
+        lines.append(f"  {problems.omitted} more of other kinds")
+    return lines
 
 
-def _job_list_lines(jobs: JobList, what: str) -> Iterator[str]:
-    for row in jobs.rows:
-        critical = " (critical)" if row.is_critical else ""
-        yield f"Job {row.full_name}{critical}: {row.condition}: {row.message}"
-        if row.remedy:
-            yield f"  Remedy: {row.remedy}"
-    if jobs.omitted:
-        yield f"Jobs not listed: {jobs.omitted} more {what}"
+def _group_lines(group: ProblemGroup) -> Iterator[str]:
+    lead = "as a result, " if group.depth else ""
+    yield f"{lead}{group.severity}: {group.title}"
+    for row in group.rows:
+        duration = f" ({row.duration})" if row.duration else ""
+        yield f"  {row.name}{duration}: {row.message}"
+        if row.command:
+            yield f"    {row.command}"
+    if group.omitted:
+        yield f"  {group.omitted} more"
+    if group.advice:
+        yield f"  Remedy: {group.advice}"
 
 
 def _voters_by_cluster(overview: Overview) -> Mapping[str, Sequence[AgentRow]]:
@@ -148,11 +121,11 @@ def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[s
         if cluster.status:
             yield _strip_line(cluster.name, cluster.status.replace("_", " "), cluster.strip)
     for group in overview.groups:
-        if group.silence in RETIRED:
+        if group.heading.tone is None:
             continue
         for agent in group.rows:
-            if group.state is not AgentState.READY or agent.strip.hour.has_trouble:
-                yield _strip_line(unique_name(agent.key, shared_names), group.text, agent.strip)
+            if agent.first_no or agent.strip.hour.has_trouble:
+                yield _strip_line(unique_name(agent.key, shared_names), group.heading.text, agent.strip)
 
 
 def _strip_line(name: str, state: str, strip: Strip) -> str:

@@ -10,29 +10,20 @@ from typing import NamedTuple
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.nodes.judge.conditions import MISSING
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.verdicts.verdict import poll_reason
-from nomad_exporter.web.status.headlines import cluster_headline
-from nomad_exporter.web.status.names import cluster_name
-from nomad_exporter.web.status.node_regions import RegionNodes
-from nomad_exporter.web.status.silent_clients import is_silent
-from nomad_exporter.web.status.strips import Strip
+from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.web.status.names import cluster_name, region_name
+from nomad_exporter.web.status.strips import AGENT_LABELS, CLUSTER_LABELS, Strip, build_strip
 from nomad_exporter.web.status.times import Moment, age_text, moment
-
-
-@dataclass(frozen=True, slots=True)
-class Explanation:
-    """A reason, with its message about one agent or cluster, and its remedy."""
-
-    reason: str
-    message: str
-    remedy: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +52,9 @@ class AgentRow:
     is_safe_to_stop: bool
     is_silent: bool
     """Whether the agent does not respond."""
-    problems: tuple[Explanation, ...]
+    first_no: Verdict | None
+    """Why the agent is not live or not ready. None if it is ready."""
+
     last_answer: str
     """The age of the newest answer from any source. Empty if the agent has never answered."""
     last_failure: FailedPoll | None
@@ -82,16 +75,15 @@ class ReadyCount(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterRow:
-    """The row of a cluster. Its ``status`` and its ``headline`` are empty if only clients are monitored."""
+    """The row of a cluster. Its ``status`` is empty if only clients are monitored."""
 
     name: str
     full_name: str
     """The name and the region, even if the two are equal."""
     status: str
-    message: str
-    """The message of the cluster's verdict ``quorum``."""
+    verdict: Verdict
+    """Whether the cluster can lose any one voter."""
     tone: Tone
-    headline: str
     strip: Strip
     leader: str
     voters: str
@@ -99,10 +91,10 @@ class ClusterRow:
     """None if no server is monitored."""
     clients: ReadyCount | None
     """None if no client is monitored."""
-    nodes: RegionNodes | None
-    """None if no server is monitored."""
-    advice: Explanation | None
-    """Why no server may be stopped, and what to do about it."""
+    nodes: Sequence[str]
+    """The numbers of nodes by condition, such as ``4 ready``, or else why there are none. Empty without a server."""
+
+    has_missing_nodes: bool
 
     @property
     def shown_tone(self) -> Tone:
@@ -116,41 +108,38 @@ class ClusterRow:
         return self.tone
 
 
-def cluster_row(
-    cluster: ClusterState, strip: Strip, silent_servers: Sequence[str], nodes: RegionNodes | None
-) -> ClusterRow:
-    """Return the row of a cluster. ``silent_servers`` are the names of its servers that do not respond."""
-    name = cluster_name(cluster.name, cluster.region)
-    status = cluster.status
-    verdict = cluster_verdict(cluster)
-    advice = None
-    if status and not verdict.ok:
-        advice = Explanation(verdict.reason, verdict.message, str(verdict.remedy))
+def cluster_row(cluster: ClusterState, situation: Situation) -> ClusterRow:
+    """Return the row of a cluster."""
+    nodes = situation.nodes.get(cluster.key)
     return ClusterRow(
-        name=name,
+        name=region_name(cluster.key),
         full_name=cluster.full_name,
-        message=verdict.message,
-        status=str(status or ""),
+        status=str(cluster.status or ""),
+        verdict=cluster_verdict(cluster),
         tone=cluster.tone,
-        headline=cluster_headline(name, cluster, silent_servers),
-        strip=strip,
+        strip=build_strip(situation.timeline_of_cluster(cluster), CLUSTER_LABELS, situation.now),
         leader=cluster.known_leader,
-        voters=_voters(cluster, silent_servers),
+        voters=_voters(cluster),
         servers=_count_ready(cluster.servers),
         clients=_count_ready(cluster.clients),
-        nodes=nodes,
-        advice=advice,
+        nodes=_count_nodes(nodes) if nodes else (),
+        has_missing_nodes=isinstance(nodes, JudgedNodes) and any(nodes.counts[condition] for condition in MISSING),
     )
 
 
-def _voters(cluster: ClusterState, silent_servers: Sequence[str]) -> str:
+def _voters(cluster: ClusterState) -> str:
     """Return the numbers of voters. Name the dead servers that are not among them, or the numbers would seem wrong."""
     quorum = cluster.quorum
     if quorum is None:
         return ""
     numbers = f"{quorum.count.healthy} of {quorum.count.total} healthy, {quorum.count.quorum_size} needed"
-    removed = [name for name in silent_servers if name not in quorum.names.values()]
-    return f"{numbers}; not a voter: {format_list(removed)}" if removed else numbers
+    return f"{numbers}; not a voter: {format_list(quorum.absent)}" if quorum.absent else numbers
+
+
+def _count_nodes(nodes: JudgedNodes | NodesGap) -> list[str]:
+    if isinstance(nodes, NodesGap):
+        return ["unknown" if nodes.is_monitored else "not monitored"]
+    return [f"{number} {condition}" for condition, number in nodes.counts.items() if number] or ["none"]
 
 
 def _count_ready(counts: Mapping[AgentState, int] | None) -> ReadyCount | None:
@@ -159,64 +148,27 @@ def _count_ready(counts: Mapping[AgentState, int] | None) -> ReadyCount | None:
     return ReadyCount(counts[AgentState.READY], sum(counts.values()))
 
 
-def agent_row(
-    evaluation: Evaluation, problems: tuple[Explanation, ...], strip: Strip, now: Instant, *, is_leader: bool
-) -> AgentRow:
-    """Return the row of an agent. ``problems`` is the result of ``find_problems``."""
+def agent_row(evaluation: Evaluation, situation: Situation) -> AgentRow:
+    """Return the row of an agent."""
+    now = situation.now
     snapshot = evaluation.snapshot
     quorum = evaluation.verdicts[Question.QUORUM]
     agent_self = snapshot[SELF].answer
     return AgentRow(
         key=snapshot.agent.key,
         name=snapshot.agent.name,
-        strip=strip,
+        strip=build_strip(situation.timeline_of_agent(evaluation), AGENT_LABELS, now),
         cluster=cluster_name(snapshot.agent.cluster, snapshot.known_region),
         role=", ".join(sorted(snapshot.known_roles)),
         version=agent_self.version if agent_self else "",
-        is_leader=is_leader,
+        is_leader=snapshot.agent.key in situation.leaders,
         quorum=quorum.reason,
         is_safe_to_stop=quorum.ok,
-        is_silent=is_silent(evaluation),
-        problems=problems,
+        is_silent=evaluation.is_silent,
+        first_no=evaluation.first_no,
         last_answer=_last_answer(snapshot, now),
         last_failure=_last_failure(snapshot, now),
     )
-
-
-def find_problems(evaluation: Evaluation) -> tuple[Explanation, ...]:
-    """Return why an agent is not live or not ready, followed by the failed polls that these verdicts do not cover.
-
-    Each reason occurs once.
-    """
-    failures = _failures(evaluation.snapshot)
-    problems: dict[str, Explanation] = {}
-    for question in (Question.LIVE, Question.READY):
-        verdict = evaluation.verdicts[question]
-        if verdict.ok:
-            continue
-        reason = str(verdict.reason)
-        if verdict.reason is VerdictReason.POLL_ERROR and failures:
-            # The reason of the failure is more specific than "poll_error", and has the same remedy.
-            first_failure = next(iter(failures))
-            reason = str(first_failure.reason)
-        problems.setdefault(reason, Explanation(reason, verdict.message, str(verdict.remedy)))
-    is_unresponsive = VerdictReason.UNRESPONSIVE in problems
-    for failure, sources in failures.items():
-        if is_unresponsive and poll_reason(failure) is VerdictReason.UNRESPONSIVE:
-            continue
-        reason = str(failure.reason)
-        message = f"Poll of {', '.join(sources)} failed ({failure.detail})."
-        problems.setdefault(reason, Explanation(reason, message, failure_remedy(failure)))
-    return tuple(problems.values())
-
-
-def _failures(snapshot: Snapshot) -> Mapping[Failure, Sequence[str]]:
-    """Return the distinct failures of the newest polls, each with the names of the sources that had it."""
-    sources: dict[Failure, list[str]] = {}
-    for state in snapshot.source_states:
-        if state.failure:
-            sources.setdefault(state.failure, []).append(state.source.name)
-    return sources
 
 
 def _last_answer(snapshot: Snapshot, now: Instant) -> str:

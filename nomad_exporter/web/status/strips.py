@@ -7,11 +7,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import groupby
 
-from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.fleet_state import FleetState
-from nomad_exporter.conclusions.timeline import LEVELS, UNSEEN, Timeline
-from nomad_exporter.verdicts.cluster import ClusterState
+from nomad_exporter.conclusions.timeline import LEVELS, Timeline
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.times import duration_text
@@ -57,25 +54,6 @@ class Strip:
 
     hour: Hour
     duration: str
-
-
-def agent_strip(snapshot: Snapshot, state: AgentState, fleet_state: FleetState, now: Instant) -> Strip:
-    """Return the strip of an agent whose present state is ``state``."""
-    agent = fleet_state.agents.get(snapshot.agent.key)
-    timeline = agent.timeline if agent else UNSEEN
-    if snapshot.is_polled:  # The state may have changed since the change log last updated the timeline.
-        timeline = timeline.after(state, state.tone, now)
-    return build_strip(timeline, AGENT_LABELS, now)
-
-
-def cluster_strip(cluster: ClusterState, fleet_state: FleetState, now: Instant) -> Strip:
-    """Return the strip of a cluster. The strip is empty if only clients are monitored."""
-    before = fleet_state.clusters.get((cluster.name, cluster.region))
-    timeline = before.timeline if before else UNSEEN
-    status = cluster.status
-    if status:
-        timeline = timeline.after(status, cluster.tone, now)
-    return build_strip(timeline, CLUSTER_LABELS, now)
 
 
 def build_strip(timeline: Timeline, labels: ToneLabels, now: Instant) -> Strip:

@@ -12,7 +12,9 @@ from nomad_sim.run import INCIDENT_DELAY
 from tests.simulation.incidents.demo import SimulatedDemo
 from tests.simulation.incidents.safety import Safety
 from tests.simulation.limits import OBSERVATION_INTERVAL
-from tests.support.incident_checks import Names, compare_with_check, observe, unmet_parts
+from tests.support.advice import assert_not_opposite, compare_page_with_probes
+from tests.support.incident_checks import Findings, Names, compare_with_check, observe, unmet_parts
+from tests.support.scraping import QUESTIONS
 
 FIRST_SECONDS = 3.0
 """The start of a step, in which the exporter has heard of a fault from some agents, but not yet from all."""
@@ -53,7 +55,9 @@ class _Play:
             began = self._demo.now
             try:
                 self._watch(step, roles)
-                compare_with_check(step, roles, self._demo.check)
+                findings = {question: self._demo.check(question) for question in QUESTIONS}
+                compare_with_check(step, roles, findings.__getitem__)
+                self._compare_advice(findings["ready"])
             except AssertionError as error:
                 error.add_note(f"This was {self._demo.now - began:g} seconds after step {number} began.")
                 raise
@@ -87,6 +91,12 @@ class _Play:
             assert found == [job.state], f"{job.key} must be {job.state} (got {found})"
         # By now the exporter has had the time to notice every fault, even one that its metrics do not show.
         self._safety.try_stops(seen)
+
+    def _compare_advice(self, of_check: Findings) -> None:
+        """Check that the page has the advice of the probes, and that ``check`` does not advise the opposite."""
+        remedies = compare_page_with_probes(lambda target: self._demo.get(target)[1], self._demo.agents)
+        for agent, remedy in remedies.items():
+            assert_not_opposite(remedy, of_check[agent]["remedy"])
 
     def _deadline(self, expectation: Expectation) -> float:
         """Return the seconds from the faults of a step until an expectation must be met."""

@@ -14,7 +14,7 @@ from nomad_exporter.nomad.sources import Reply
 from tests.support.discovery import Watcher
 from tests.support.pages import NOW, get, handle
 from tests.support.schedules import recorded_log
-from tests.support.sentences import BEFORE_COMMAND, NO_ADDRESS
+from tests.support.sentences import NO_ADDRESS
 from tests.support.waiting import eventually, eventually_equal
 
 ADDRESS = "http://127.0.1.1:4646"
@@ -196,9 +196,8 @@ def test_check_names_nodes_that_need_attention_after_its_lines_and_stays_ok(watc
     assert main("check", *FLAGS, "--timeout=20s") == 0
     *reports, ineligible, driver = capsys.readouterr().out.splitlines()
     assert [line[:3] for line in reports] == ["OK "] * 5
-    assert (
-        ineligible == f"  Note: ineligible nodes in default/global: c1. {BEFORE_COMMAND}nomad node status id-global-c1"
-    )
+    assert ineligible.startswith("  Note: ineligible nodes in default/global: c1. ")
+    assert ineligible.endswith(" nomad node eligibility -enable -region=global id-global-c1")
     assert driver.startswith("  Note: unhealthy drivers in default/global: c2 (docker: Failed to connect")
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.discovery.gaps import describe_gaps
+from nomad_exporter.discovery.gaps import find_refusals
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.verdicts.ready import ready as ready_verdict
@@ -62,7 +62,7 @@ def test_client_that_has_answered_before_is_not_behind_nat():
     ("fault", "status", "advice"),
     [
         ("disconnect", "disconnected", "Check the network to the client first"),
-        ("kill", "down", RESTART),
+        ("kill", "down", "Check the machine and its Nomad process"),
     ],
 )
 def test_disconnected_client_is_not_called_down(fault, status, advice):
@@ -90,6 +90,6 @@ def test_refused_agents_of_two_regions_have_distinct_names():
     east, west = server_setups(1, region="east"), server_setups(1, region="west", net=2)
     cluster = elected_cluster(*east, replace(west[0], retry_join=east[0].retry_join))
     seeds = [seed(host, allow=["10.0.0.0/8"]) for host in ("127.0.1.1", "127.0.2.1")]
-    (line,) = describe_gaps(Watcher(*seeds, cluster=cluster).run().shown)
+    (line,) = map(str, find_refusals(Watcher(*seeds, cluster=cluster).run().shown))
 
     assert "s1.east at http://127.0.1.1:4646, s1.west at http://127.0.2.1:4646" in line

@@ -216,7 +216,7 @@ def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(worl
     exporter = world.start_exporter(COUNTS_TOKEN, JOB_READER, jobs_interval="10s")
     world.pass_time()
     warned_page = exporter.get("/")[1]
-    assert "\nWarning: " in warned_page
+    assert "may list jobs" in warned_page
     assert agent_verdicts(exporter) == {200}
 
     world.set_policy(COUNTS_TOKEN, MONITORING)
@@ -225,7 +225,7 @@ def test_warning_about_the_policy_ends_with_its_fix_and_jobs_stay_monitored(worl
         assert exporter.probe("/health/jobs")[0] == 200
 
     page = exporter.get("/")[1]
-    assert "\nWarning: " not in page
+    assert "may list jobs" not in page
     assert page.splitlines()[0] == warned_page.splitlines()[0]
 
 

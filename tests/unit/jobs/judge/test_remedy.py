@@ -11,8 +11,7 @@ from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tests.support.job_facts import HOUR, NOON, deployment, group, service
-from tests.support.job_reports import PAYMENTS, ask_jobs, region_of, site_with_jobs
-from tests.support.pages import NOW, get, handle
+from tests.support.job_reports import PAYMENTS, ask_jobs, region_of
 from tests.support.sentences import BEFORE_COMMAND
 
 
@@ -47,10 +46,3 @@ def test_command_of_a_report_names_the_region(other, query):
     remedy = json.loads(ask_jobs(regions, query).body)["remedy"]
 
     assert remedy.endswith("nomad job status -region=east -namespace=shop payments")
-
-
-@pytest.mark.parametrize(("other", "options"), [("prod/west", "-region=east -namespace"), ("lab/east", "-namespace")])
-def test_status_page_has_the_region_if_there_are_several(other, options):
-    site = site_with_jobs([region_of(PAYMENTS, name="prod/east"), region_of(name=other)])
-
-    assert f"nomad job status {options}=shop payments\n" in handle(site, get("/"), NOW).body.decode()

@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
-from nomad_exporter.conclusions.fleet_state import FleetState
-from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.situation import in_clusters, whole_situation, with_roles
+from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES
+from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
+from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.overview import MAX_ROWS, Overview, Selection, build_overview
-from nomad_exporter.web.status.rows import AgentRow, ClusterRow, Explanation, FailedPoll
+from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
+from nomad_exporter.web.status.rows import AgentRow, ClusterRow, FailedPoll
 from nomad_exporter.web.status.times import Moment
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
-from tests.support.sentences import NO_KNOWN_LEADER, WORKS
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
@@ -31,13 +29,14 @@ DEAD = [failed(HEALTH)] * 3
 REJECTED = [failed(source, FailureReason.UNAUTHORIZED, "HTTP 403") for source in (HEALTH, SELF)]
 
 
-def overview_of(
-    store: Store[Any], selection: Selection | None = None, after: float = 0.0, *, has_all_rows: bool = False
-) -> Overview:
-    site, now = site_of(store), NOW + after
-    evaluations = evaluate_agents(site, store.entries(), now)
-    clusters = evaluate_clusters(site, evaluations, now)
-    return build_overview(evaluations, clusters, selection or Selection(), FleetState(), now, has_all_rows=has_all_rows)
+def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = False, **filters: Any) -> Overview:
+    """Return the page of a store. The ``filters`` are ``clusters``, ``roles`` and ``states``."""
+    situation = whole_situation(site_of(store), NOW + after)
+    if "clusters" in filters:
+        situation = in_clusters(situation, filters["clusters"])
+    if "roles" in filters:
+        situation = with_roles(situation, filters["roles"])
+    return build_overview(situation, find_problems(situation), filters.get("states", ()), has_all_rows=has_all_rows)
 
 
 def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
@@ -49,8 +48,8 @@ def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
 
 def state(*readings: Reading[Any], after: float = 0.0) -> AgentState:
     """Return the state of the only agent."""
-    [group] = overview_of(store_of(*readings), after=after).groups
-    return group.state
+    [evaluation] = overview_of(store_of(*readings), after=after).agents
+    return evaluation.state
 
 
 def names(overview: Overview) -> list[str]:
@@ -97,7 +96,7 @@ def test_worst_agents_come_first() -> None:
     overview = overview_of(mixed())
 
     assert names(overview) == ["dead", "unready", "rejected", "ready"]
-    assert [group.tone for group in overview.groups] == list(Tone)
+    assert [group.heading.tone for group in overview.groups] == list(Tone)
     assert overview.counts == dict.fromkeys(AgentState, 1)
     assert overview.total == 4
 
@@ -114,21 +113,21 @@ def test_servers_come_before_clients() -> None:
 @pytest.mark.parametrize(
     ("selection", "listed"),
     [
-        (Selection(states=frozenset({AgentState.NOT_LIVE})), ["dead"]),
-        (Selection(states=frozenset({AgentState.NOT_LIVE, AgentState.READY})), ["dead", "ready"]),
-        (Selection(roles=frozenset({Role.SERVER})), ["unready"]),
-        (Selection(clusters=frozenset({"default"})), ["dead", "unready", "rejected", "ready"]),
-        (Selection(clusters=frozenset({"other"})), []),
+        ({"states": frozenset({AgentState.NOT_LIVE})}, ["dead"]),
+        ({"states": frozenset({AgentState.NOT_LIVE, AgentState.READY})}, ["dead", "ready"]),
+        ({"roles": frozenset({Role.SERVER})}, ["unready"]),
+        ({"clusters": frozenset({"default"})}, ["dead", "unready", "rejected", "ready"]),
+        ({"clusters": frozenset({"other"})}, []),
     ],
 )
-def test_selection_limits_the_agents(selection: Selection, listed: list[str]) -> None:
-    assert names(overview_of(mixed(), selection)) == listed
+def test_selection_limits_the_agents(selection: dict[str, Any], listed: list[str]) -> None:
+    assert names(overview_of(mixed(), **selection)) == listed
 
 
 def test_counts_are_of_the_selected_roles_in_any_condition() -> None:
-    selection = Selection(roles=frozenset({Role.CLIENT}), states=frozenset({AgentState.READY}))
+    selection = {"roles": frozenset({Role.CLIENT}), "states": frozenset({AgentState.READY})}
 
-    assert overview_of(mixed(), selection).counts == {
+    assert overview_of(mixed(), **selection).counts == {
         AgentState.NOT_LIVE: 1,
         AgentState.NOT_READY: 0,
         AgentState.UNKNOWN: 0,
@@ -137,7 +136,7 @@ def test_counts_are_of_the_selected_roles_in_any_condition() -> None:
 
 
 def test_unselected_cluster_has_no_line() -> None:
-    assert overview_of(mixed(), Selection(clusters=frozenset({"other"}))).clusters == ()
+    assert overview_of(mixed(), clusters=frozenset({"other"})).clusters == []
 
 
 def fleet_of(number: int, *readings: Reading[Any]) -> Store[Any]:
@@ -147,14 +146,6 @@ def fleet_of(number: int, *readings: Reading[Any]) -> Store[Any]:
         for reading in readings:
             store.record(entry.snapshot.agent, reading)
     return store
-
-
-def test_agents_with_the_same_problem_share_its_remedy() -> None:
-    [group] = overview_of(fleet_of(2, *CLIENT, *DEAD)).groups
-
-    assert (group.total, len(group.rows)) == (2, 2)
-    assert group.problem
-    assert group.problem.remedy == VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
 
 
 def test_further_agents_of_a_group_are_only_counted() -> None:
@@ -186,40 +177,8 @@ def test_agent_of_both_roles_has_both() -> None:
 
 
 def test_healthy_agent_has_no_problem() -> None:
-    assert row(*CLIENT).problems == ()
+    assert row(*CLIENT).first_no is None
     assert row(*CLIENT).last_failure is None
-
-
-def test_reason_of_two_verdicts_is_explained_once() -> None:
-    [problem] = row(*SERVER, *DEAD, failed(SELF)).problems
-
-    assert problem.reason == VerdictReason.UNRESPONSIVE
-    assert problem.remedy == VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
-    assert "connection refused" in problem.message
-
-
-def test_poll_error_is_named_by_the_failed_poll() -> None:
-    [problem] = row(*REJECTED).problems
-
-    assert problem.reason == FailureReason.UNAUTHORIZED
-    assert "HTTP 403" in problem.message
-    assert problem.remedy.startswith(FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy)
-
-
-def test_failed_poll_of_a_ready_agent_is_explained() -> None:
-    readings = [*LEADER[:3], failed(AUTOPILOT, FailureReason.UNAUTHORIZED, "HTTP 403")]
-    remedy = FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
-
-    assert state(*readings) is AgentState.READY
-    assert row(*readings).problems == (
-        Explanation(FailureReason.UNAUTHORIZED, "Poll of autopilot failed (HTTP 403).", remedy),
-    )
-
-
-def test_different_failures_are_all_explained() -> None:
-    line = row(failed(HEALTH, FailureReason.TLS, "handshake"), failed(SELF, FailureReason.STATUS, "HTTP 500"))
-
-    assert [each.reason for each in line.problems] == [FailureReason.TLS, FailureReason.STATUS]
 
 
 def test_last_failure_stays_after_a_recovery() -> None:
@@ -240,11 +199,10 @@ def test_cluster_has_leader_voters_and_agents() -> None:
     assert line.voters == "1 of 3 healthy, 2 needed"
 
 
-def test_cluster_has_advice_unless_a_voter_can_be_lost() -> None:
+def test_cluster_has_the_reason_why_no_voter_may_be_lost() -> None:
     line = cluster(*LEADER)
 
-    assert line.advice
-    assert line.advice.reason == VerdictReason.INSUFFICIENT_EVIDENCE
+    assert line.verdict.reason == VerdictReason.INSUFFICIENT_EVIDENCE
     assert line.tone is Tone.UNKNOWN
 
 
@@ -258,38 +216,7 @@ def test_planned_lack_of_tolerance_is_no_problem() -> None:
     single = [recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF, MEMBERS)]
     line = cluster(*single)
 
-    assert (line.status, line.tone, line.headline) == ("no_tolerance", Tone.OK, WORKS)
-
-
-def test_headline_is_the_news_of_the_cluster() -> None:
-    overview = overview_of(store_of(*SERVER, *DEAD))
-
-    assert (overview.headline, overview.summary) == (
-        NO_KNOWN_LEADER,
-        "0 of 1 agents ready",
-    )
-
-
-def test_headline_without_servers_is_about_the_agents() -> None:
-    assert overview_of(store_of(*CLIENT, name="my_client")).headline == "my_client is ready"
-    assert overview_of(fleet_of(2, *CLIENT)).headline == "2 of 2 agents ready"
-    assert overview_of(fleet_of(2, *CLIENT, *DEAD)).headline == "2 agents are not live"
-
-
-def headline(*rows: ClusterRow, **counts: int) -> str:
-    """Return the headline for these clusters, and the numbers of agents by state."""
-    return Overview({each: counts.get(each, 0) for each in AgentState}, rows, ()).headline
-
-
-def test_headline_of_several_clusters_has_the_worst_and_counts_the_others() -> None:
-    works = replace(cluster(*LEADER), tone=Tone.OK, headline="prod works")
-    first, second = (replace(works, tone=Tone.BAD, headline=f"{name} has no leader") for name in ("east", "west"))
-
-    assert headline(works, ready=1) == "prod works"
-    assert headline(works, works, ready=2) == "All 2 clusters work"
-    assert headline(first, works) == "east has no leader"
-    assert headline(first, second, works) == "east has no leader; 1 more cluster with problems"
-    assert headline(works, not_live=2, ready=3) == "prod works, but 2 agents are not live"
+    assert (line.status, line.tone) == ("no_tolerance", Tone.OK)
 
 
 def test_agents_without_a_cluster_have_no_leader() -> None:
@@ -321,7 +248,7 @@ def test_page_is_as_bad_as_its_worst_cluster(store: Store[Any], tone: Tone) -> N
 
 
 def test_page_without_agents_and_servers_is_not_green() -> None:
-    assert overview_of(store_of(*CLIENT), Selection(roles=frozenset({Role.SERVER}))).tone is Tone.UNKNOWN
+    assert overview_of(store_of(*CLIENT), roles=frozenset({Role.SERVER})).tone is Tone.UNKNOWN
 
 
 def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
@@ -332,7 +259,6 @@ def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
     overview = overview_of(store)
 
     [line] = overview.clusters
-    assert line.advice
-    assert (line.advice.reason, line.advice.message) == (VerdictReason.NO_LEADER, line.message)
+    assert line.verdict.reason is VerdictReason.NO_LEADER
     assert line.leader == ""
     assert [each.is_leader for group in overview.groups for each in group.rows] == [False, False]

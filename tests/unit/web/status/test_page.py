@@ -27,7 +27,7 @@ from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
-from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER
+from tests.support.sentences import CLIENT_IS_READY, JOBS_NOT_MONITORED, NO_KNOWN_LEADER
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
@@ -80,8 +80,10 @@ def mixed() -> Store[Rendered]:
 def test_page_begins_with_what_is_wrong() -> None:
     page = page_of(mixed())
 
-    assert f"<title>✖ {NO_KNOWN_LEADER}</title>" in page
-    assert f"✖ {NO_KNOWN_LEADER} for at least 0s; 1 of 2 agents ready 2026-11-24 06:00:00Z" in text_of(page)
+    headline = f"✖ {NO_KNOWN_LEADER}; s1 does not respond; {JOBS_NOT_MONITORED}"
+    assert f"<title>{headline}</title>" in page
+    assert f"{headline} 1 of 2 agents ready 2026-11-24 06:00:00Z" in text_of(page)
+    assert re.findall("<caption>(.*)</caption>", page) == ["Problems", "Clusters", "Jobs", "Notices"]
 
 
 def test_cluster_has_one_line() -> None:
@@ -108,13 +110,13 @@ def test_dead_agent_has_reason_and_remedy() -> None:
 
     text = text_of(page_of(mixed()))
 
-    assert f"✖ not live unresponsive 1 agent {verdict.remedy}" in text
-    assert f"s1 Last hour: not live 1m for at least 0s server 2.0.5 {verdict.message} no: " in text
+    assert f"▲ s1 does not respond unresponsive {verdict.remedy} s1 for 0s {verdict.message}" in text
+    assert "✖ not live 1 agent s1 Last hour: not live 1m for at least 0s server 2.0.5 unresponsive no: " in text
     assert "0s ago refused 0s ago" in text
 
 
 def test_unpolled_agent_is_unknown() -> None:
-    assert "? unknown starting 1 agent Wait a few seconds." in text_of(page_of(fleet("a1")))
+    assert "? The state of a1 is unknown starting Wait a few seconds." in text_of(page_of(fleet("a1")))
 
 
 def test_agents_of_several_clusters_have_their_cluster() -> None:
@@ -128,7 +130,7 @@ def test_agents_of_several_clusters_have_their_cluster() -> None:
 
 
 def test_page_without_agents_says_so() -> None:
-    assert "No agent is configured." in page_of(fleet())
+    assert "No agent is known." in page_of(fleet())
     assert "No agent matches the filters." in page_of(store_of(*CLIENT), "/?state=not_live")
 
 
@@ -152,14 +154,15 @@ def test_only_agent_has_details() -> None:
     assert "Newest answers" not in text_of(page_of(mixed()))
 
 
-def test_further_problem_is_explained_on_the_page_of_the_agent() -> None:
+def test_page_of_an_agent_has_its_problems_only() -> None:
     store = mixed()
     store.record(agent("c1"), failed(HEALTH, FailureReason.DECODE, "a page"))
     store.record(agent("c1"), failed(SELF, FailureReason.STATUS, "HTTP 500"))
 
-    assert "failed (decode: a page). status" in text_of(page_of(store))
-    assert "HTTP 500" not in text_of(page_of(store))
-    assert "status Poll of self failed (HTTP 500). " in text_of(page_of(store, "/?agent=c1"))
+    text = text_of(page_of(store, "/?agent=c1"))
+    assert "failed (decode: a page)." in text
+    assert "c1 Poll of self failed (HTTP 500)." in text
+    assert "s1" not in text
 
 
 def test_recent_changes_are_listed_newest_first() -> None:

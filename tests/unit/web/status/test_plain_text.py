@@ -8,10 +8,11 @@ from nomad_exporter.agents.store import Store
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.web.status.plain_text import MAX_WIDTH
+from nomad_exporter.web.status.plain_text import MAX_WIDTH, render_text
 from tests.support.answers import agent
 from tests.support.pages import NOW, failed, fleet, get, handle, recorded, site_of, store_of
 from tests.support.sentences import CLIENT_IS_READY, NO_KNOWN_LEADER, SAFE_TO_STOP, SERVER_IS_READY
+from tests.support.situations import overview_of, with_dead
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
@@ -24,15 +25,15 @@ def lines_of(store: Store[Rendered], target: str = "/", accept: str = "*/*") -> 
     return response.body.decode().splitlines()
 
 
-def block_of(store: Store[Rendered], title: str = "") -> list[str]:
-    """Return the lines of the block that begins with this title; without a title, the clusters and verdicts."""
+def block_of(store: Store[Rendered], title: str) -> list[str]:
+    """Return the lines of the block that begins with this title."""
     blocks = [block.splitlines() for block in "\n".join(lines_of(store)).split("\n\n")]
     return next(block for block in blocks if block[0].startswith(title))
 
 
 @pytest.mark.parametrize("accept", ["*/*", "", "application/json", "text/plain"])
 def test_clients_other_than_browsers_receive_lines(accept: str) -> None:
-    assert lines_of(store_of(*CLIENT), accept=accept)[1] == f"OK a1 ready: {CLIENT_IS_READY}"
+    assert f"OK a1 ready: {CLIENT_IS_READY}" in lines_of(store_of(*CLIENT), accept=accept)
 
 
 @pytest.mark.parametrize("accept", ["text/html", "text/html,application/xhtml+xml,*/*;q=0.8"])
@@ -44,23 +45,31 @@ def test_browsers_receive_html(accept: str) -> None:
 
 
 def test_headline_comes_first_and_does_not_pass_for_the_line_of_the_cluster() -> None:
-    headline, cluster, *_ = lines_of(store_of(*LEADER, failed(HEALTH)))
+    lines = lines_of(store_of(*LEADER, failed(HEALTH)))
 
-    assert headline == f"Status: critical: {NO_KNOWN_LEADER}"
+    assert lines[0].startswith(f"Status: critical: {NO_KNOWN_LEADER}")
+    [cluster] = [line for line in lines if "Cluster default/global:" in line]
     assert cluster.startswith("Cluster default/global: no_leader: ")
 
 
-def test_worst_agent_comes_first_and_remedies_last() -> None:
+def test_worst_agent_comes_first() -> None:
     store = fleet("c1", "c2", "c3")
     for reading in CLIENT:
         store.record(agent("c1"), reading)
     for source in (HEALTH, SELF, MEMBERS):
         store.record(agent("c2"), failed(source))
-    _, *lines, remedy, other = [line for line in block_of(store) if "default/" not in line]
+    lines = block_of(store, "CRITICAL")
 
     assert [line.split(" ready: ")[0] for line in lines] == ["CRITICAL c2", "UNKNOWN c3", "OK c1"]
-    assert remedy.startswith("  Remedy for c2: ")
-    assert other.startswith("  Remedy for c3: ")
+
+
+def test_effect_is_indented_below_its_cause() -> None:
+    overview = overview_of(with_dead("s3"))
+    lines = render_text(overview, {}, [], NOW).body.decode().splitlines()
+
+    cause, effect = (line for line in lines[1:] if "warning: " in line)
+    assert cause == f"  warning: {overview.problems.groups[0].title}"
+    assert effect == f"      as a result, warning: {overview.problems.groups[1].title}"
 
 
 def test_rejected_token_is_unknown_as_in_a_check() -> None:
@@ -72,15 +81,19 @@ def test_rejected_token_is_unknown_as_in_a_check() -> None:
 def test_text_selects_agents() -> None:
     store = fleet("c1", "c2")
 
-    assert lines_of(store, "/?agent=c2")[1].startswith("UNKNOWN c2 ready: ")
+    assert [line[:10] for line in lines_of(store, "/?agent=c2") if " ready: " in line] == ["UNKNOWN c2"]
     assert handle(site_of(store), get("/?agent=c3"), NOW).status_code == 404
 
 
-def test_remedy_of_the_cluster_comes_before_the_agents() -> None:
-    _, first, remedy, nodes, servers, agent_line, *_ = lines_of(store_of(*LEADER))
+def test_problems_come_first_then_clusters_notices_and_agents() -> None:
+    blocks = "\n".join(lines_of(store_of(*LEADER))).split("\n\n")
+    _, problems, clusters, notices, agent_line, *_ = blocks
+    first, nodes, servers, _ = clusters.splitlines()
 
+    assert problems.startswith("Problems:\n")
+    assert "\n    Remedy: " in problems
+    assert notices.startswith("Notices:\n")
     assert first.startswith("Cluster default/global: unknown: 1 of 3 voters healthy, 2 needed")
-    assert remedy.startswith("  Remedy for default/global: ")
     assert nodes == "  Nodes of default/global: unknown"
     assert servers == f"  Leader of default/global: a1; {SAFE_TO_STOP}: none"
     assert agent_line == f"OK a1 ready: {SERVER_IS_READY}"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
-from tests.support.sentences import JOBS_NOT_MONITORED, SAFE_TO_STOP, WORKS, headline_without
+from tests.support.sentences import JOBS_NOT_MONITORED, SAFE_TO_STOP, WORKS
+from tests.support.situations import overview_of, with_dead
 
 
 def text_of(watcher: Watcher, target: str = "/", accept: str = "*/*") -> str:
@@ -20,12 +21,12 @@ def status_of(watcher: Watcher, target: str = "/") -> str:
 def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
-    assert status_of(watcher.run(3)) == f"warning: {WORKS}, but node c2 is lost"
+    assert status_of(watcher.run(3)) == "warning: Node c2 is lost"
 
     pass_time(watcher.cluster, 900)
 
     assert watcher.run(2).names == "s1 s2 s3 c1"
-    assert status_of(watcher) == f"warning: {WORKS}, but node c2 is lost"
+    assert status_of(watcher) == "warning: Node c2 is lost"
 
 
 def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
@@ -49,7 +50,7 @@ def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
     watcher.cluster.block_http("c2")
     page = text_of(watcher.run(3), accept="text/html")
 
-    assert status_of(watcher) == f"warning: {WORKS}, but the exporter cannot reach 2 clients"
+    assert status_of(watcher) == "warning: The exporter cannot reach 2 clients"
     assert page.count("--nomad.discover-filter") == 1
     assert '<tbody role="rowgroup" class="bad">' not in page
     assert status_of(watcher, "/?role=client").startswith("warning: ")
@@ -58,11 +59,11 @@ def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
 def test_client_that_has_answered_is_unreachable_only_when_its_death_would_have_been_noticed() -> None:
     watcher = Watcher().run()
     watcher.cluster.block_http("c1")
-    assert status_of(watcher.run(2)) == f"warning: {WORKS}, but 1 agent is not live"
+    assert status_of(watcher.run(2)) == "warning: Client c1 does not respond"
 
     pass_time(watcher.cluster, 360)
 
-    assert status_of(watcher.run()) == f"warning: {WORKS}, but the exporter cannot reach 1 client"
+    assert status_of(watcher.run()) == "warning: The exporter cannot reach client c1"
 
 
 def test_page_of_a_client_has_only_its_own_node() -> None:
@@ -70,7 +71,7 @@ def test_page_of_a_client_has_only_its_own_node() -> None:
     watcher.cluster.stop_docker("c1")
     watcher.run(2)
 
-    assert status_of(watcher, "/?agent=c1") == "warning: c1 is ready; node c1 has an unhealthy driver"
+    assert status_of(watcher, "/?agent=c1") == "warning: Node c1 has an unhealthy driver"
     assert status_of(watcher, "/?agent=c2") == "ok: c2 is ready"
 
 
@@ -90,12 +91,12 @@ def test_server_that_autopilot_has_removed_is_named() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("s3.global")
     watcher.run(4)
-    assert status_of(watcher) == f"warning: {headline_without(['s3'])}"
+    assert status_of(watcher) == f"warning: {overview_of(with_dead('s3')).headline}"
     assert "2 of 2 healthy, 2 needed; not a voter: s3" in text_of(watcher, accept="text/html")
 
     watcher.cluster.kill("s2.global")
 
-    assert status_of(watcher.run(2)) == f"critical: {headline_without(['s2', 's3'])}"
+    assert status_of(watcher.run(2)) == f"critical: {overview_of(with_dead('s2', 's3')).headline}"
 
 
 def test_remedy_of_a_lost_quorum_links_to_the_recovery_guide() -> None:

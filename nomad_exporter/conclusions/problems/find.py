@@ -1,0 +1,36 @@
+"""The whole list of problems."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from nomad_exporter.conclusions.problems.causes import connect_causes
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
+from nomad_exporter.conclusions.problems.of_agents import problems_of_agents
+from nomad_exporter.conclusions.problems.of_clusters import problems_of_clusters
+from nomad_exporter.conclusions.problems.of_exporter import problems_of_exporter
+from nomad_exporter.conclusions.problems.of_jobs import problems_of_jobs
+from nomad_exporter.conclusions.problems.of_nodes import problems_of_nodes
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.situation import Situation
+
+_FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
+    problems_of_clusters,
+    problems_of_agents,
+    problems_of_nodes,
+    problems_of_jobs,
+    problems_of_exporter,
+)
+
+_SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
+_KIND_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
+
+
+def find_problems(situation: Situation) -> list[Problem]:
+    """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
+    problems = [problem for finder in _FINDERS for problem in finder(situation)]
+    return sorted(connect_causes(problems, situation), key=_rank)
+
+
+def _rank(problem: Problem) -> tuple[int, int]:
+    return _SEVERITY_RANKS[problem.severity], _KIND_RANKS[problem.kind]

@@ -1,0 +1,121 @@
+"""The problems of single agents: why an agent is not live or not ready, and its other failed polls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.problem import Problem, since_instant, since_last_change
+from nomad_exporter.conclusions.silent_clients import Silence
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SOURCES
+from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict, poll_reason
+
+_SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
+
+
+def problems_of_agents(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
+    agents = situation.agents_in_service
+    are_all_dead = all(_is_dead(evaluation, situation) for evaluation in agents)
+    for evaluation in agents:
+        failures = _failures(evaluation.snapshot)
+        verdict = evaluation.first_no
+        explained: set[VerdictReason | FailureReason | None] = set()
+        if verdict:
+            problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
+            explained.add(problem.reason)
+            yield problem
+        for failure, sources in failures.items():
+            if explained.isdisjoint([failure.reason, poll_reason(failure)]):
+                explained.add(failure.reason)
+                yield _failed_poll(evaluation.snapshot, failure, sources, situation)
+
+
+def _is_dead(evaluation: Evaluation, situation: Situation) -> bool:
+    return evaluation.state is AgentState.NOT_LIVE and situation.silence_of(evaluation) is not Silence.UNREACHABLE
+
+
+def _verdict_problem(
+    evaluation: Evaluation,
+    verdict: Verdict,
+    failures: Mapping[Failure, object],
+    situation: Situation,
+    *,
+    are_all_dead: bool,
+) -> Problem:
+    snapshot = evaluation.snapshot
+    kind = _find_kind(evaluation, situation.silence_of(evaluation))
+
+    since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
+    last_answer = snapshot[HEALTH].answered
+    if kind in _SILENT_KINDS and last_answer:
+        # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
+        since = since_instant(last_answer, situation.now)
+
+    reason: VerdictReason | FailureReason = verdict.reason
+    if reason is VerdictReason.POLL_ERROR and failures:
+        reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
+
+    return Problem(
+        kind=kind,
+        severity=Severity.CRITICAL if are_all_dead else KINDS[kind].severity,
+        region=_region_of(snapshot, situation),
+        name=snapshot.agent.name,
+        since=since,
+        message=verdict.message,
+        remedy=verdict.remedy,
+        reason=reason,
+    )
+
+
+def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
+    state = evaluation.state
+    if silence is Silence.UNREACHABLE:
+        return Kind.CLIENT_UNREACHABLE
+    if state is AgentState.NOT_LIVE or evaluation.is_silent:
+        is_only_client = evaluation.snapshot.known_roles == {Role.CLIENT}
+        return Kind.CLIENT_SILENT if is_only_client else Kind.AGENT_SILENT
+    if state is AgentState.UNKNOWN:
+        return Kind.AGENT_UNKNOWN
+    return Kind.AGENT_NOT_READY
+
+
+def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
+    """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
+    sources: dict[Failure, list[str]] = {}
+    for state in snapshot.source_states:
+        # A failed read of nodes or jobs is a problem of the region.
+        if state.failure and state.source in SOURCES:
+            sources.setdefault(state.failure, []).append(state.source.name)
+    return sources
+
+
+def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situation: Situation) -> Problem:
+    return Problem(
+        kind=Kind.POLL_FAILING,
+        severity=KINDS[Kind.POLL_FAILING].severity,
+        region=_region_of(snapshot, situation),
+        name=snapshot.agent.name,
+        message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
+        remedy=Remedy(failure_remedy(failure)),
+        reason=failure.reason,
+    )
+
+
+def _region_of(snapshot: Snapshot, situation: Situation) -> RegionKey:
+    """Return the region that an agent has reported, or else the region among whose servers it is counted."""
+    agent = snapshot.agent
+    if snapshot.known_region:
+        return RegionKey(agent.cluster, snapshot.known_region)
+    for cluster in situation.clusters:
+        if cluster.name == agent.cluster and agent.name in cluster.agents:
+            return cluster.key
+    return RegionKey(agent.cluster, UNKNOWN_REGION)

@@ -1,0 +1,117 @@
+"""The problems of nodes: those that are missing, have an unhealthy driver or are in maintenance, and unread lists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.problem import Problem, Since
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
+from nomad_exporter.nodes.judge.texts import describe_driver, describe_node, driver_remedy, node_remedy
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.verdicts.verdict import in_brackets
+
+MAINTENANCE_SECONDS = 2 * 3600.0
+"""How long a maintenance may take before it counts towards ``MAINTENANCE_SHARE``."""
+
+MAINTENANCE_SHARE = 0.5
+"""The share of the running nodes from which a long maintenance is a warning, as in ``NomadClientsIneligible``."""
+
+OUTAGE_SHARE = 0.5
+"""The share of lost and disconnected nodes above which they are critical, as in ``NomadClientsNotReady``."""
+
+_KINDS: Mapping[NodeCondition, Kind] = {
+    NodeCondition.LOST: Kind.NODE_LOST,
+    NodeCondition.DISCONNECTED: Kind.NODE_DISCONNECTED,
+    NodeCondition.UNKNOWN: Kind.NODE_UNKNOWN,
+    NodeCondition.INELIGIBLE: Kind.NODE_INELIGIBLE,
+    NodeCondition.DRAINING: Kind.NODE_DRAINING,
+}
+
+_WAIT_FOR_LIST = "Wait a few seconds. If this lasts, check that a monitored server responds and reaches its leader."
+
+
+def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
+    """Yield the problems of the nodes of each region. The newest fault and the oldest maintenance come first."""
+    for region, known in situation.nodes.items():
+        if isinstance(known, JudgedNodes):
+            yield from _problems_of_list(region, known, situation)
+        elif situation.node_ids is None:
+            yield _gap_problem(region, known)
+
+
+def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation) -> Iterator[Problem]:
+    raised: dict[NodeCondition, Severity] = {}
+    if _has_lost_most(nodes):
+        raised |= dict.fromkeys(MISSING, Severity.CRITICAL)
+    if _is_maintenance_overdue(nodes, situation.now):
+        raised |= dict.fromkeys(MAINTENANCE, Severity.WARNING)
+
+    for judged in sorted(filter(situation.has_node, nodes.with_condition(*_KINDS)), key=_interest):
+        kind = _KINDS[judged.condition]
+        yield Problem(
+            kind=kind,
+            severity=raised.get(judged.condition, KINDS[kind].severity),
+            region=region,
+            name=judged.node.name,
+            since=Since(judged.since, judged.is_since_exact),
+            message=_with_placement(describe_node(judged), judged.node),
+            remedy=node_remedy(judged, region.name),
+        )
+    for judged in filter(situation.has_node, nodes.with_unhealthy_drivers):
+        drivers = "; ".join(map(describe_driver, judged.unhealthy_drivers))
+        yield Problem(
+            kind=Kind.DRIVER_UNHEALTHY,
+            severity=KINDS[Kind.DRIVER_UNHEALTHY].severity,
+            region=region,
+            name=judged.node.name,
+            message=_with_placement(f"Nomad reports an unhealthy driver ({drivers}).", judged.node),
+            remedy=driver_remedy(judged, region.name),
+        )
+
+
+def _interest(judged: JudgedNode) -> float:
+    # The newest fault is the likely reason for a look at the list. The oldest maintenance may be forgotten.
+    return judged.since if judged.condition in MAINTENANCE else -judged.since
+
+
+def _with_placement(message: str, node: Node) -> str:
+    parts = {"datacenter": node.datacenter, "pool": node.pool, "class": node.node_class}
+    placement = ", ".join(f"{label} {value}" for label, value in parts.items() if value)
+    return f"{message} The node is in {placement}." if placement else message
+
+
+def _has_lost_most(nodes: JudgedNodes) -> bool:
+    """Return whether most of the nodes that should work are lost or disconnected, and at least two."""
+    missing = _count(nodes, MISSING)
+    return missing > 1 and missing > OUTAGE_SHARE * (missing + _count(nodes, RUNNING))
+
+
+def _is_maintenance_overdue(nodes: JudgedNodes, now: Instant) -> bool:
+    """Return whether a large share of the running nodes has been in maintenance for hours."""
+    overdue = sum(now.wall - judged.since > MAINTENANCE_SECONDS for judged in nodes.with_condition(*MAINTENANCE))
+    return overdue > 0 and overdue >= MAINTENANCE_SHARE * _count(nodes, RUNNING)
+
+
+def _count(nodes: JudgedNodes, conditions: Iterable[NodeCondition]) -> int:
+    return sum(nodes.counts[condition] for condition in conditions)
+
+
+def _gap_problem(region: RegionKey, gap: NodesGap) -> Problem:
+    kind = Kind.NODES_UNREAD if gap.is_monitored else Kind.NODES_NOT_MONITORED
+    failure = gap.failure
+    return Problem(
+        kind=kind,
+        severity=KINDS[kind].severity,
+        region=region,
+        message=f"The exporter has no current list of nodes{in_brackets(failure)}.",
+        remedy=Remedy(failure_remedy(failure) if failure else _WAIT_FOR_LIST),
+        reason=failure.reason if failure else None,
+    )

@@ -1,0 +1,80 @@
+"""The headline of the status page, and the titles of problems: what an operator must know first, in one line."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from nomad_exporter.base.text import format_count, format_list, truncate
+from nomad_exporter.conclusions.problems.kinds import KINDS, NOT_MONITORED, Severity
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.web.status.names import region_name
+
+MAX_CLAUSES = 2
+"""How many kinds of problems the headline names. The other problems are only counted."""
+
+MAX_NAME = 60
+"""The maximum length of the name of an agent, a node or a job in a title."""
+
+
+def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: bool) -> str:
+    """Return the worst of the ``problems`` with their causes, or else ``if_fine``. End with what is not monitored."""
+    clauses: list[str] = []
+    unnamed = [problem for problem in problems if problem.severity is not Severity.NOTICE]
+    while unnamed and len(clauses) < MAX_CLAUSES:
+        alike = [problem for problem in unnamed if problem.kind is unnamed[0].kind]
+        causes = _causes_of(alike, problems)
+        titles = [
+            title(part, has_several_regions=has_several_regions, is_first=not clauses and part is alike)
+            for part in (alike, causes)
+            if part
+        ]
+        clauses.append(": ".join(titles))
+        named = {*alike, *causes}
+        unnamed = [problem for problem in unnamed if named.isdisjoint(problem.with_causes())]
+    others = sum(problem.cause is None for problem in unnamed)  # An effect counts with its cause.
+    if others:
+        clauses.append(format_count(others, "more problem"))
+    if not clauses:
+        clauses.append(if_fine)
+
+    for kind in NOT_MONITORED:
+        gaps = [problem for problem in problems if problem.kind is kind]
+        if gaps:
+            clauses.append(title(gaps, has_several_regions=has_several_regions, is_first=False))
+    return "; ".join(clauses)
+
+
+def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[Problem]:
+    """Return the causes of the ``effects`` and their like, if one title can name them all. Otherwise return nothing.
+
+    A lost quorum names one dead server as its cause, but the reader wants to know all of them.
+    """
+    likenesses = {_likeness(effect.cause) for effect in effects if effect.cause}
+    causes = [problem for problem in problems if _likeness(problem) in likenesses]
+    has_one_kind = len({cause.kind for cause in causes}) == 1
+    if has_one_kind and all(effect.cause for effect in effects):
+        return causes
+    return []
+
+
+def _likeness(problem: Problem) -> tuple[object, ...]:
+    return problem.kind, problem.region, problem.reason
+
+
+def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
+    """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
+    row = KINDS[problems[0].kind]
+    subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
+    template = row.of_one
+    if len(subjects) > 1 and row.of_several:
+        template = row.of_several
+    if is_first:
+        template = template[0].upper() + template[1:]  # Done before a name is filled in, which must keep its case.
+
+    regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
+    return template.format(
+        names=format_list([truncate(name, MAX_NAME) for _, name in subjects]),
+        count=len(subjects),
+        regions=regions,
+        place=f" in {regions}" if has_several_regions else "",
+    )

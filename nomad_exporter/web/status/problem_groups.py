@@ -1,0 +1,150 @@
+"""The problems on the status page, in groups that share a title and a remedy. Effects follow their cause."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.headline import title
+from nomad_exporter.web.status.names import region_name
+from nomad_exporter.web.status.times import duration_text
+
+MAX_PROBLEMS = 10
+"""How many problems of a group get a row, and how many groups are shown without their effects. The rest is counted."""
+
+MAX_ALL_PROBLEMS = 500
+"""Replaces ``MAX_PROBLEMS`` on the page with all rows. Ten thousand rows would take megabytes, and help nobody."""
+
+TONES: Mapping[Severity, Tone] = {
+    Severity.CRITICAL: Tone.BAD,
+    Severity.WARNING: Tone.WARN,
+    Severity.UNKNOWN: Tone.UNKNOWN,
+}
+"""The tone of each severity. A notice has none."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProblemRow:
+    """The row of a problem."""
+
+    name: str
+    """The agent, the node or the job, with its region if the page has several. Otherwise the region alone."""
+
+    duration: str
+    """How long the problem has lasted, as in ``for 4m``. Empty if that is not known."""
+
+    message: str
+    command: str
+    """Empty if there is none, or if the problem's cause has the same remedy."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProblemGroup:
+    """Problems of the same kind and severity, with the same advice and equal causes."""
+
+    title: str
+    severity: Severity
+    reason: str
+    """An entry of ``/reasons``, or empty."""
+
+    advice: str
+    """Empty if there is nothing to do, or if the group's cause has the same advice."""
+
+    depth: int
+    """0 for problems without a known cause, 1 for their effects, and so on."""
+
+    rows: tuple[ProblemRow, ...]
+    omitted: int
+    """The number of problems without a row."""
+
+    @property
+    def tone(self) -> Tone | None:
+        """The tone of the group, which selects its colour and its symbol."""
+        return TONES.get(self.severity)
+
+
+class ProblemList(NamedTuple):
+    """The first groups of a list of problems, and the number of problems in the other groups."""
+
+    groups: Sequence[ProblemGroup]
+    omitted: int
+
+
+class _Key(NamedTuple):
+    """What the problems of a group have in common."""
+
+    kind: Kind
+    severity: Severity
+    reason: str
+    advice: str
+    cause: _Key | None
+
+
+def arrange(
+    problems: Sequence[Problem], now: Instant, *, has_several_regions: bool, has_all_rows: bool = False
+) -> ProblemList:
+    """Group ``problems`` that are sorted worst first. A cause has the place of its worst effect, if that is worse."""
+    limit = MAX_ALL_PROBLEMS if has_all_rows else MAX_PROBLEMS
+    members: dict[_Key, list[Problem]] = defaultdict(list)
+    for problem in problems:
+        members[_key(problem)].append(problem)
+    effects: dict[_Key | None, list[_Key]] = defaultdict(list)
+    for key in members:
+        effects[key.cause].append(key)
+
+    roots = list(dict.fromkeys(_root(key) for key in members))
+    groups = []
+    for root in roots[:limit]:
+        for key, depth in _with_effects(root, effects):
+            shown = members[key][:limit]
+            has_advice_of_cause = key.cause is not None and key.cause.advice == key.advice
+            group = ProblemGroup(
+                title=title(members[key], has_several_regions=has_several_regions),
+                severity=key.severity,
+                reason=key.reason,
+                advice="" if has_advice_of_cause else key.advice,
+                depth=depth,
+                rows=tuple(_row(problem, now, has_several_regions=has_several_regions) for problem in shown),
+                omitted=len(members[key]) - len(shown),
+            )
+            groups.append(group)
+    in_groups = sum(len(group.rows) + group.omitted for group in groups)
+    return ProblemList(groups, omitted=len(problems) - in_groups)
+
+
+def _key(problem: Problem) -> _Key:
+    advice = problem.remedy.advice if problem.remedy else ""
+    cause = _key(problem.cause) if problem.cause else None
+    return _Key(problem.kind, problem.severity, str(problem.reason or ""), advice, cause)
+
+
+def _root(key: _Key) -> _Key:
+    return _root(key.cause) if key.cause else key
+
+
+def _with_effects(
+    key: _Key, effects: Mapping[_Key | None, Sequence[_Key]], depth: int = 0
+) -> Iterator[tuple[_Key, int]]:
+    """Yield the key of a group and the keys of all its effects, each with its depth."""
+    yield key, depth
+    for effect in effects.get(key, ()):
+        yield from _with_effects(effect, effects, depth + 1)
+
+
+def _row(problem: Problem, now: Instant, *, has_several_regions: bool) -> ProblemRow:
+    name = problem.name or region_name(problem.region)
+    if problem.name and has_several_regions:
+        name += f" in {region_name(problem.region)}"
+    duration = ""
+    if problem.since:
+        duration = duration_text(now.wall - problem.since.time, is_exact=problem.since.is_exact)
+    command = problem.remedy.command if problem.remedy else ""
+    if problem.cause and problem.cause.remedy == problem.remedy:
+        command = ""
+    return ProblemRow(name=name, duration=duration, message=problem.message, command=command)

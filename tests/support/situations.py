@@ -1,0 +1,40 @@
+"""Situations of made-up fleets, nodes and jobs, with their problems and their status page."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.verdicts.cluster import cluster_states
+from nomad_exporter.verdicts.evaluate import evaluate
+from nomad_exporter.web.status.overview import Overview, build_overview
+from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
+from tests.support.pages import NOW
+
+
+def with_dead(*names: str, voters: int = 3) -> Fleet:
+    """Return a cluster with the client ``c1``, in which the named agents have failed one poll."""
+    fleet = {**cluster(voters), "c1": client()}
+    return fleet | {name: dead(fleet[name]) for name in names}
+
+
+def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
+    """Return the situation of a fleet in the region ``global``. By default, the fleet is healthy."""
+    snapshots = [replace(snapshot, region="global") for snapshot in (fleet or with_dead()).values()]
+    agents = evaluate(snapshots, snapshots, AT, THRESHOLDS)
+    clusters = cluster_states(agents, {"default"}, AT, THRESHOLDS)
+    # Fleets are polled at AT, and nodes and jobs are read before NOW.
+    return Situation(now=AT if fleet else NOW, agents=agents, clusters=clusters, **fields)
+
+
+def problems_of(fleet: Fleet | None = None, **fields: Any) -> list[Problem]:
+    return find_problems(situation_of(fleet, **fields))
+
+
+def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:
+    situation = situation_of(fleet, **fields)
+    return build_overview(situation, find_problems(situation))

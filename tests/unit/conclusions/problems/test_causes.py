@@ -1,0 +1,86 @@
+"""A problem has a cause only if there is evidence for it."""
+
+from __future__ import annotations
+
+from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.nomad.agent import RegionKey
+from tests.support.clusters import followers, pass_time
+from tests.support.discovery import Watcher
+from tests.support.fleets import cluster, dead, leaderless
+from tests.support.node_lists import REGION, down, judged, node
+from tests.support.region_jobs import gap, given_up, read
+from tests.support.situations import problems_of, with_dead
+
+
+def chains(problems):
+    """Return each problem, followed by its causes, as kinds and names."""
+    return [[f"{link.kind} {link.name}".strip() for link in problem.with_causes()] for problem in problems]
+
+
+def test_dead_servers_cause_the_outage_and_the_outage_causes_the_rest():
+    fleet = with_dead("s2", "s3")
+    fleet["s1"] = leaderless(fleet["s1"])
+
+    assert chains(problems_of(fleet, nodes={REGION: NodesGap()}, jobs=[gap(GapReason.OUTDATED)])) == [
+        ["quorum_lost", "agent_silent s2"],
+        ["agent_silent s2"],
+        ["agent_silent s3"],
+        ["agent_not_ready s1", "quorum_lost", "agent_silent s2"],
+        ["nodes_unread", "quorum_lost", "agent_silent s2"],
+        ["jobs_unread", "quorum_lost", "agent_silent s2"],
+    ]
+
+
+def test_faults_at_the_same_time_are_not_cause_and_effect():
+    elsewhere = gap(GapReason.OUTDATED, RegionKey("default", "west"))
+    nodes = {REGION: judged(down("c2"), node("c1"))}
+
+    problems = problems_of(with_dead("s2", "s3", "c1"), nodes=nodes, jobs=[read(given_up()), elsewhere])
+
+    assert [problem.kind for problem in problems if problem.cause] == [Kind.QUORUM_LOST]
+    assert len(problems) == 7
+
+
+def test_dead_follower_is_not_why_there_is_no_leader():
+    fleet = {name: leaderless(each) for name, each in cluster(5).items()}
+    fleet["s5"] = dead(fleet["s5"])
+
+    no_leader, *_ = problems_of(fleet)
+
+    assert (no_leader.kind, no_leader.cause) == (Kind.NO_LEADER, None)
+
+
+def test_lost_node_is_why_its_client_does_not_respond():
+    watcher = Watcher().run()
+    watcher.cluster.kill("c2")
+
+    assert chains(watcher.run(3).faults()) == [["node_lost c2"], ["client_silent c2", "node_lost c2"]]
+
+
+def test_server_with_a_full_disk_is_why_no_other_can_be_lost():
+    watcher = Watcher().run()
+    follower = followers(watcher.cluster)[0]
+    watcher.cluster.fill_disk(follower)
+    for _ in range(3):
+        pass_time(watcher.cluster, 3)
+        watcher.poll()
+
+    not_ready = f"agent_not_ready {follower.removesuffix('.global')}"
+    assert chains(watcher.faults()) == [["no_tolerance", not_ready], [not_ready]]
+
+
+def test_dead_server_stays_one_problem_after_autopilot_has_removed_it():
+    watcher = Watcher().run()
+    watcher.cluster.kill("s3.global")
+    pass_time(watcher.cluster, 10)
+    watcher.poll()
+    at_first = watcher.faults()
+    later = watcher.run(4).faults()
+
+    assert "2 of 3 voters" in at_first[0].message
+    assert "2 of 2 voters" in later[0].message
+    assert chains(later) == chains(at_first) == [["no_tolerance", "agent_silent s3"], ["agent_silent s3"]]
+    assert [problem.remedy for problem in later] == [problem.remedy for problem in at_first]
+    assert later[1].since == at_first[1].since

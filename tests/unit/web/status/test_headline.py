@@ -1,0 +1,163 @@
+"""The headline of the status page, and its tone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.conclusions.problems.kinds import KINDS, Kind
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.jobs.read.model import Capability, Outcome
+from nomad_exporter.nodes.read.node import Drain
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.headline import headline, title
+from nomad_exporter.web.status.overview import build_overview
+from tests.support.fleets import client, cluster, dead, leaderless
+from tests.support.node_lists import REGION, down, judged, node, with_docker_down
+from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
+from tests.support.situations import overview_of, problems_of, situation_of, with_dead
+
+WORKS = "Cluster default/global works"
+WEST = RegionKey("default", "west")
+REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
+
+
+@pytest.mark.parametrize(
+    ("fleet", "tone", "expected"),
+    [
+        (cluster(3), Tone.OK, WORKS),
+        (cluster(1), Tone.OK, WORKS),
+        (with_dead("s5", voters=5), Tone.WARN, "Cluster default/global is degraded: s5 does not respond"),
+        (with_dead("s3"), Tone.WARN, "Cluster default/global cannot lose another server: s3 does not respond"),
+        (with_dead("s2", "s3"), Tone.BAD, "Cluster default/global has no quorum: s2, s3 do not respond"),
+        (
+            with_dead("s1", "s2", "s3", "c1"),
+            Tone.BAD,
+            "Cluster default/global has no quorum: s1, s2, s3 do not respond; client c1 does not respond",
+        ),
+        (
+            {name: leaderless(each) for name, each in cluster(3).items()},
+            Tone.BAD,
+            "Cluster default/global has no known leader",
+        ),
+        (cluster(3, monitor=[1]), Tone.UNKNOWN, "It is unknown whether cluster default/global can lose a server"),
+        ({"c1": client("c1")}, Tone.OK, "c1 is ready"),
+        ({name: client(name) for name in ("c1", "c2")}, Tone.OK, "2 of 2 agents ready"),
+        ({name: dead(client(name)) for name in ("c1", "c2")}, Tone.WARN, "2 clients do not respond"),
+    ],
+)
+def test_headline_follows_the_agents(fleet, tone, expected):
+    overview = overview_of(fleet)
+
+    assert (overview.tone, overview.headline) == (tone, expected)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "tone", "expected"),
+    [
+        (judged(node("c1")), Tone.OK, WORKS),
+        (judged(node("c1", eligible=False)), Tone.OK, WORKS),
+        (judged(down("c1", eligible=False, last_drain=Drain(is_complete=True))), Tone.OK, WORKS),
+        (judged(down("c1", modify_index=5), node("c2", create_index=6)), Tone.OK, WORKS),
+        (judged(down("c1", eligible=False)), Tone.WARN, "Node c1 is lost"),
+        (judged(node("c1", status="disconnected")), Tone.WARN, "Node c1 is disconnected"),
+        (judged(with_docker_down("c1")), Tone.WARN, "Node c1 has an unhealthy driver"),
+        (judged(node("c1", status="")), Tone.UNKNOWN, "Node c1 has an unknown status"),
+        (judged(down("c1"), down("c2"), node("c3"), node("c4")), Tone.WARN, "2 nodes are lost"),
+        (judged(down("c1"), down("c2"), node("c3")), Tone.BAD, "2 nodes are lost"),
+        (NodesGap(), Tone.UNKNOWN, "The state of nodes is unknown"),
+        (NodesGap(is_monitored=False), Tone.OK, f"{WORKS}; nodes are not monitored"),
+    ],
+)
+def test_headline_follows_the_nodes(nodes, tone, expected):
+    overview = overview_of(nodes={REGION: nodes})
+
+    assert (overview.tone, overview.headline) == (tone, expected)
+
+
+@pytest.mark.parametrize(
+    ("regions", "tone", "expected"),
+    [
+        ([read(service(), deploying(name="shop/api"))], Tone.OK, WORKS),
+        ([read(service(), namespaces={"shop": {Capability.READ_JOB}})], Tone.OK, WORKS),
+        ([gap(GapReason.NOT_MONITORED)], Tone.OK, f"{WORKS}; jobs are not monitored"),
+        ([gap(GapReason.UNREAD)], Tone.UNKNOWN, "The state of jobs is unknown"),
+        ([read(), gap(GapReason.OUTDATED, WEST)], Tone.UNKNOWN, "The state of jobs in default/west is unknown"),
+        ([read(unread(), service("shop/api"))], Tone.UNKNOWN, "The state of job shop/web is unknown"),
+        ([read(service(), failure=REJECTED)], Tone.WARN, "Jobs are read only in part"),
+        ([read(given_up())], Tone.BAD, "Job shop/payments is down"),
+        ([read(service(running=0, starting=1))], Tone.WARN, "Job shop/web does not run yet"),
+        ([read(service(running=1))], Tone.WARN, "Job shop/web is degraded"),
+        ([read(batch(outcome=Outcome.FAILURE))], Tone.WARN, "Job shop/import needs attention"),
+        ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "99 jobs are down"),
+        ([read(given_up("a/" + "x" * 999))], Tone.BAD, f"Job a/{'x' * 57}… is down"),
+        ([read(given_up("a/{names}"))], Tone.BAD, "Job a/{names} is down"),
+        (
+            [read(service("a/a", 1), given_up(), unread(), batch(outcome=Outcome.FAILURE))],
+            Tone.BAD,
+            "Job shop/payments is down; job a/a is degraded; 2 more problems",
+        ),
+        (
+            [gap(GapReason.NOT_MONITORED), read(given_up(), region=WEST)],
+            Tone.BAD,
+            "Job shop/payments is down in default/west; jobs in default/global are not monitored",
+        ),
+    ],
+)
+def test_headline_follows_the_jobs(regions, tone, expected):
+    overview = overview_of(jobs=regions)
+
+    assert (overview.tone, overview.headline) == (tone, expected)
+
+
+def test_worst_problem_comes_first_whatever_it_is_about():
+    jobs = [read(given_up())]
+
+    assert overview_of(with_dead("s3"), jobs=jobs).headline.startswith("Job shop/payments is down; cluster ")
+    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.endswith(" not respond; job shop/payments is down")
+
+
+def test_effects_of_a_named_problem_are_not_named_again():
+    alone = overview_of(with_dead("s2", "s3"))
+    with_effects = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}, jobs=[gap(GapReason.OUTDATED)])
+
+    assert with_effects.headline == alone.headline
+
+
+def test_effect_is_counted_with_its_cause():
+    nodes = {REGION: judged(down("a"), down("b"))}
+
+    assert overview_of(with_dead("s3"), nodes=nodes, jobs=[read(given_up())]).headline.endswith("; 1 more problem")
+
+
+def test_cause_is_not_named_for_problems_that_do_not_all_have_it():
+    problems = problems_of(with_dead("s3"))
+    elsewhere = replace(problems[0], region=WEST, cause=None)
+
+    assert headline([problems[0], elsewhere, *problems[1:]], "", has_several_regions=True) == (
+        "Clusters default/global, default/west cannot lose another server; s3 does not respond in default/global"
+    )
+
+
+def test_several_clusters_without_problems_are_counted():
+    situation = situation_of()
+    [state] = situation.clusters
+
+    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")]), []).headline == (
+        "All 2 clusters work"
+    )
+
+
+@pytest.mark.parametrize("kind", Kind)
+def test_every_kind_has_a_title_for_one_and_for_several(kind):
+    [one] = problems_of(with_dead("c1"))
+    one = replace(one, kind=kind, severity=KINDS[kind].severity)
+
+    for problems in ([one], [one, replace(one, region=WEST, name="c2")]):
+        text = title(problems, has_several_regions=True)
+        assert "default/global" in text
+        assert ":" not in text  # A program would take "Cluster NAME:" for the line of a cluster.

@@ -1,0 +1,56 @@
+"""The list of problems on the status page: its groups, their order and their limits."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS, arrange
+from tests.support.node_lists import REGION, down, judged
+from tests.support.pages import NOW
+from tests.support.region_jobs import given_up, read
+from tests.support.situations import overview_of, problems_of, with_dead
+
+
+def test_cause_has_the_place_of_its_worst_effect_and_hides_no_effect():
+    overview = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}, jobs=[read(given_up())])
+
+    groups = [(group.depth, group.severity, [row.name for row in group.rows]) for group in overview.problems.groups]
+    assert groups == [
+        (0, "warning", ["s2", "s3"]),
+        (1, "critical", ["default/global"]),
+        (2, "unknown", ["default/global"]),
+        (0, "critical", ["shop/payments"]),
+    ]
+
+
+def test_problems_share_their_advice_and_keep_their_commands():
+    problems = problems_of(nodes={REGION: judged(down("a"), down("b"))})
+
+    [group] = arrange(problems, NOW, has_several_regions=False).groups
+    assert group.advice == problems[0].remedy.advice
+    assert [row.command for row in group.rows] == [problem.remedy.command for problem in problems]
+
+
+def test_effect_does_not_repeat_the_remedy_of_its_cause():
+    [cause] = problems_of(nodes={REGION: judged(down("a"))})
+    effects = [replace(cause, cause=cause), replace(cause, cause=cause, remedy=Remedy("Other advice.", "other"))]
+
+    groups = arrange([cause, *effects], NOW, has_several_regions=False).groups
+    assert [group.advice for group in groups] == [cause.remedy.advice, "", "Other advice."]
+    assert [group.rows[0].command for group in groups] == [cause.remedy.command, "", "other"]
+
+
+@pytest.mark.parametrize(("has_all_rows", "limit"), [(False, MAX_PROBLEMS), (True, MAX_ALL_PROBLEMS)])
+def test_rows_and_groups_are_limited_and_the_rest_is_counted(has_all_rows, limit):
+    [one] = problems_of(with_dead("c1"))
+    alike = [replace(one, name=f"c{number}") for number in range(600)]
+    different = [replace(one, remedy=Remedy(f"Advice {number}.")) for number in range(600)]
+
+    listed = arrange([*alike, *different], NOW, has_several_regions=False, has_all_rows=has_all_rows)
+
+    assert (len(listed.groups[0].rows), listed.groups[0].omitted) == (limit, 600 - limit)
+    assert (len(listed.groups), listed.omitted) == (limit, 601 - limit)
