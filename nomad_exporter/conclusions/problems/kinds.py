@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from enum import StrEnum, auto
+from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
 
@@ -17,54 +16,6 @@ class Severity(StrEnum):
 
     NOTICE = auto()
     """Nothing is impaired, but somebody may have to act."""
-
-
-class Kind(StrEnum):
-    """What is wrong. Among problems of the same severity, this is the order of the list."""
-
-    SERVERS_CONFLICT = auto()
-    QUORUM_LOST = auto()
-    LEADER_HANGS = auto()
-    NO_LEADER = auto()
-    NO_TOLERANCE = auto()
-    CLUSTER_DEGRADED = auto()
-    CLUSTER_UNKNOWN = auto()
-
-    NOT_DISCOVERED = auto()
-    AGENT_SILENT = auto()
-    """The agent is a server, or its role is not known."""
-
-    NODE_LOST = auto()
-    NODE_DISCONNECTED = auto()
-    CLIENT_SILENT = auto()
-    AGENT_NOT_READY = auto()
-    DRIVER_UNHEALTHY = auto()
-    CLIENT_UNREACHABLE = auto()
-    AGENT_UNKNOWN = auto()
-    NODE_UNKNOWN = auto()
-
-    JOB_DOWN = auto()
-    JOB_STARTING = auto()
-    JOB_DEGRADED = auto()
-    JOB_FAULTY = auto()
-
-    DISCOVERY_FAILING = auto()
-    AGENTS_REFUSED = auto()
-    NODES_UNREAD = auto()
-    JOBS_UNREAD = auto()
-    JOBS_INCOMPLETE = auto()
-    JOB_UNREAD = auto()
-    TOKEN_EXCESS = auto()
-    POLL_FAILING = auto()
-
-    DEPLOYMENT_WAITS = auto()
-    JOB_ROLLED_BACK = auto()
-    JOB_DEPLOYING = auto()
-    NODE_INELIGIBLE = auto()
-    NODE_DRAINING = auto()
-
-    NODES_NOT_MONITORED = auto()
-    JOBS_NOT_MONITORED = auto()
 
 
 class KindRow(NamedTuple):
@@ -82,73 +33,74 @@ class KindRow(NamedTuple):
 
 _CRITICAL, _WARNING, _UNKNOWN, _NOTICE = Severity
 
-KINDS: Mapping[Kind, KindRow] = {
-    Kind.SERVERS_CONFLICT: KindRow(_CRITICAL, "servers of {regions} contradict each other"),
-    Kind.QUORUM_LOST: KindRow(_CRITICAL, "cluster {regions} has no quorum", "clusters {regions} have no quorum"),
-    Kind.LEADER_HANGS: KindRow(_CRITICAL, "the leader of {regions} hangs", "the leaders of {regions} hang"),
+
+class Kind(Enum):
+    """What is wrong. Among problems of the same severity, this is the order of the list."""
+
+    SERVERS_CONFLICT = KindRow(_CRITICAL, "servers of {regions} contradict each other")
+    QUORUM_LOST = KindRow(_CRITICAL, "cluster {regions} has no quorum", "clusters {regions} have no quorum")
+    LEADER_HANGS = KindRow(_CRITICAL, "the leader of {regions} hangs", "the leaders of {regions} hang")
     # If no poll succeeds, the servers may well have a leader that the exporter cannot see.
-    Kind.NO_LEADER: KindRow(
-        _CRITICAL, "cluster {regions} has no known leader", "clusters {regions} have no known leader"
-    ),
-    Kind.NO_TOLERANCE: KindRow(
+    NO_LEADER = KindRow(_CRITICAL, "cluster {regions} has no known leader", "clusters {regions} have no known leader")
+    NO_TOLERANCE = KindRow(
         _WARNING, "cluster {regions} cannot lose another server", "clusters {regions} cannot lose another server"
-    ),
-    Kind.CLUSTER_DEGRADED: KindRow(_WARNING, "cluster {regions} is degraded", "clusters {regions} are degraded"),
-    Kind.CLUSTER_UNKNOWN: KindRow(
+    )
+    CLUSTER_DEGRADED = KindRow(_WARNING, "cluster {regions} is degraded", "clusters {regions} are degraded")
+    CLUSTER_UNKNOWN = KindRow(
         _UNKNOWN,
         "it is unknown whether cluster {regions} can lose a server",
         "it is unknown whether clusters {regions} can lose a server",
-    ),
-    Kind.NOT_DISCOVERED: KindRow(_UNKNOWN, "the agents of {regions} are not discovered"),
-    Kind.AGENT_SILENT: KindRow(_WARNING, "{names} does not respond{place}", "{names} do not respond{place}"),
-    Kind.NODE_LOST: KindRow(_WARNING, "node {names} is lost{place}", "{count} nodes are lost{place}"),
-    Kind.NODE_DISCONNECTED: KindRow(
+    )
+
+    NOT_DISCOVERED = KindRow(_UNKNOWN, "the agents of {regions} are not discovered")
+    # The agent is a server, or its role is not known.
+    AGENT_SILENT = KindRow(_WARNING, "{names} does not respond{place}", "{names} do not respond{place}")
+    NODE_LOST = KindRow(_WARNING, "node {names} is lost{place}", "{count} nodes are lost{place}")
+    NODE_DISCONNECTED = KindRow(
         _WARNING, "node {names} is disconnected{place}", "{count} nodes are disconnected{place}"
-    ),
-    Kind.CLIENT_SILENT: KindRow(
-        _WARNING, "client {names} does not respond{place}", "{count} clients do not respond{place}"
-    ),
-    Kind.AGENT_NOT_READY: KindRow(_WARNING, "{names} is not ready{place}", "{names} are not ready{place}"),
-    Kind.DRIVER_UNHEALTHY: KindRow(
+    )
+    CLIENT_SILENT = KindRow(_WARNING, "client {names} does not respond{place}", "{count} clients do not respond{place}")
+    AGENT_NOT_READY = KindRow(_WARNING, "{names} is not ready{place}", "{names} are not ready{place}")
+    DRIVER_UNHEALTHY = KindRow(
         _WARNING, "node {names} has an unhealthy driver{place}", "{count} nodes have an unhealthy driver{place}"
-    ),
-    Kind.CLIENT_UNREACHABLE: KindRow(
+    )
+    CLIENT_UNREACHABLE = KindRow(
         _WARNING, "the exporter cannot reach client {names}{place}", "the exporter cannot reach {count} clients{place}"
-    ),
-    Kind.AGENT_UNKNOWN: KindRow(
+    )
+    AGENT_UNKNOWN = KindRow(
         _UNKNOWN, "the state of {names} is unknown{place}", "the state of {count} agents is unknown{place}"
-    ),
-    Kind.NODE_UNKNOWN: KindRow(
+    )
+    NODE_UNKNOWN = KindRow(
         _UNKNOWN, "node {names} has an unknown status{place}", "{count} nodes have an unknown status{place}"
-    ),
-    Kind.JOB_DOWN: KindRow(_CRITICAL, "job {names} is down{place}", "{count} jobs are down{place}"),
-    Kind.JOB_STARTING: KindRow(_WARNING, "job {names} does not run yet{place}", "{count} jobs do not run yet{place}"),
-    Kind.JOB_DEGRADED: KindRow(_WARNING, "job {names} is degraded{place}", "{count} jobs are degraded{place}"),
-    Kind.JOB_FAULTY: KindRow(_WARNING, "job {names} needs attention{place}", "{count} jobs need attention{place}"),
-    Kind.DISCOVERY_FAILING: KindRow(_WARNING, "discovery may miss agents of {regions}"),
-    Kind.AGENTS_REFUSED: KindRow(_WARNING, "the exporter may not contact agents of {regions}"),
-    Kind.NODES_UNREAD: KindRow(_UNKNOWN, "the state of nodes{place} is unknown"),
-    Kind.JOBS_UNREAD: KindRow(_UNKNOWN, "the state of jobs{place} is unknown"),
-    Kind.JOBS_INCOMPLETE: KindRow(_WARNING, "jobs{place} are read only in part"),
-    Kind.JOB_UNREAD: KindRow(
+    )
+
+    JOB_DOWN = KindRow(_CRITICAL, "job {names} is down{place}", "{count} jobs are down{place}")
+    JOB_STARTING = KindRow(_WARNING, "job {names} does not run yet{place}", "{count} jobs do not run yet{place}")
+    JOB_DEGRADED = KindRow(_WARNING, "job {names} is degraded{place}", "{count} jobs are degraded{place}")
+    JOB_FAULTY = KindRow(_WARNING, "job {names} needs attention{place}", "{count} jobs need attention{place}")
+
+    DISCOVERY_FAILING = KindRow(_WARNING, "discovery may miss agents of {regions}")
+    AGENTS_REFUSED = KindRow(_WARNING, "the exporter may not contact agents of {regions}")
+    NODES_UNREAD = KindRow(_UNKNOWN, "the state of nodes{place} is unknown")
+    JOBS_UNREAD = KindRow(_UNKNOWN, "the state of jobs{place} is unknown")
+    JOBS_INCOMPLETE = KindRow(_WARNING, "jobs{place} are read only in part")
+    JOB_UNREAD = KindRow(
         _UNKNOWN, "the state of job {names} is unknown{place}", "the state of {count} jobs is unknown{place}"
-    ),
-    Kind.TOKEN_EXCESS: KindRow(_NOTICE, "clients of {regions} receive a token that may do too much"),
-    Kind.POLL_FAILING: KindRow(_NOTICE, "polls of {names} fail{place}"),
-    Kind.DEPLOYMENT_WAITS: KindRow(
+    )
+    TOKEN_EXCESS = KindRow(_NOTICE, "clients of {regions} receive a token that may do too much")
+    POLL_FAILING = KindRow(_NOTICE, "polls of {names} fail{place}")
+
+    DEPLOYMENT_WAITS = KindRow(
         _NOTICE, "the deployment of {names} waits{place}", "the deployments of {count} jobs wait{place}"
-    ),
-    Kind.JOB_ROLLED_BACK: KindRow(
-        _NOTICE, "job {names} was rolled back{place}", "{count} jobs were rolled back{place}"
-    ),
-    Kind.JOB_DEPLOYING: KindRow(
-        _NOTICE, "job {names} is being deployed{place}", "{count} jobs are being deployed{place}"
-    ),
-    Kind.NODE_INELIGIBLE: KindRow(_NOTICE, "node {names} is ineligible{place}", "{count} nodes are ineligible{place}"),
-    Kind.NODE_DRAINING: KindRow(_NOTICE, "node {names} is draining{place}", "{count} nodes are draining{place}"),
-    Kind.NODES_NOT_MONITORED: KindRow(_NOTICE, "nodes{place} are not monitored"),
-    Kind.JOBS_NOT_MONITORED: KindRow(_NOTICE, "jobs{place} are not monitored"),
-}
+    )
+    JOB_ROLLED_BACK = KindRow(_NOTICE, "job {names} was rolled back{place}", "{count} jobs were rolled back{place}")
+    JOB_DEPLOYING = KindRow(_NOTICE, "job {names} is being deployed{place}", "{count} jobs are being deployed{place}")
+    NODE_INELIGIBLE = KindRow(_NOTICE, "node {names} is ineligible{place}", "{count} nodes are ineligible{place}")
+    NODE_DRAINING = KindRow(_NOTICE, "node {names} is draining{place}", "{count} nodes are draining{place}")
+
+    NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
+    JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")
+
 
 NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED)
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem, since_instant, since_last_change
 from nomad_exporter.conclusions.silent_clients import Silence
 from nomad_exporter.conclusions.situation import Situation
@@ -66,7 +66,7 @@ def _verdict_problem(
 
     return Problem(
         kind=kind,
-        severity=Severity.CRITICAL if are_all_dead else KINDS[kind].severity,
+        own_severity=Severity.CRITICAL if are_all_dead else None,
         region=_region_of(snapshot, situation),
         name=snapshot.agent.name,
         since=since,
@@ -101,7 +101,6 @@ def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
 def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situation: Situation) -> Problem:
     return Problem(
         kind=Kind.POLL_FAILING,
-        severity=KINDS[Kind.POLL_FAILING].severity,
         region=_region_of(snapshot, situation),
         name=snapshot.agent.name,
         message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Problem, since_last_change
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.reports.remedy import Remedy, nomad_command
@@ -37,7 +37,6 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             remedy = Remedy(_RESTORE_VOTERS, nomad_command("server members", region=cluster.region))
         yield Problem(
             kind=kind,
-            severity=KINDS[kind].severity,
             region=cluster.key,
             since=since_last_change(situation.timeline_of_cluster(cluster), situation.now),
             message=verdict.message,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.discovery.cluster import Discovery
@@ -44,4 +44,4 @@ def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
 
 def _problem(kind: Kind, cluster: str, message: str, remedy: Remedy, severity: Severity | None = None) -> Problem:
     region = RegionKey(cluster, UNKNOWN_REGION)
-    return Problem(kind=kind, severity=severity or KINDS[kind].severity, region=region, message=message, remedy=remedy)
+    return Problem(kind=kind, own_severity=severity, region=region, message=message, remedy=remedy)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem, Since
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
@@ -91,7 +91,6 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since)
         message += " This is a critical job."
     return Problem(
         kind=kind,
-        severity=KINDS[kind].severity,
         region=region,
         name=str(judged.job.key),
         since=since,
@@ -103,7 +102,7 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since)
 def _gap_problem(region: RegionKey, gap: JobsGap) -> Problem:
     kind = Kind.JOBS_NOT_MONITORED if gap.reason is GapReason.NOT_MONITORED else Kind.JOBS_UNREAD
     message = f"The jobs have no verdicts, because {gap.cause}."
-    return Problem(kind=kind, severity=KINDS[kind].severity, region=region, message=message, remedy=gap.remedy)
+    return Problem(kind=kind, region=region, message=message, remedy=gap.remedy)
 
 
 def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
@@ -112,7 +111,6 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
     if failure:
         yield Problem(
             kind=Kind.JOBS_INCOMPLETE,
-            severity=KINDS[Kind.JOBS_INCOMPLETE].severity,
             region=region,
             message=f"A part of the read has failed{in_brackets(failure)}.",
             remedy=Remedy(failure_remedy(failure)),
@@ -128,7 +126,7 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
         where = "" if is_everywhere else f" in {name_namespaces(namespaces)}"
         yield Problem(
             kind=Kind.JOBS_INCOMPLETE,
-            severity=loss.severity,
+            own_severity=loss.severity,
             region=region,
             message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
             remedy=None if is_rejected else Remedy(loss.advice),

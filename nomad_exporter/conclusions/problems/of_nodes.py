@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind, Severity
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem, Since
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.conclusions.situation import Situation
@@ -55,10 +55,9 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
         raised |= dict.fromkeys(MAINTENANCE, Severity.WARNING)
 
     for judged in sorted(filter(situation.has_node, nodes.with_condition(*_KINDS)), key=_interest):
-        kind = _KINDS[judged.condition]
         yield Problem(
-            kind=kind,
-            severity=raised.get(judged.condition, KINDS[kind].severity),
+            kind=_KINDS[judged.condition],
+            own_severity=raised.get(judged.condition),
             region=region,
             name=judged.node.name,
             since=Since(judged.since, judged.is_since_exact),
@@ -69,7 +68,6 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
         drivers = "; ".join(map(describe_driver, judged.unhealthy_drivers))
         yield Problem(
             kind=Kind.DRIVER_UNHEALTHY,
-            severity=KINDS[Kind.DRIVER_UNHEALTHY].severity,
             region=region,
             name=judged.node.name,
             message=_with_placement(f"Nomad reports an unhealthy driver ({drivers}).", judged.node),
@@ -109,7 +107,6 @@ def _gap_problem(region: RegionKey, gap: NodesGap) -> Problem:
     failure = gap.failure
     return Problem(
         kind=kind,
-        severity=KINDS[kind].severity,
         region=region,
         message=f"The exporter has no current list of nodes{in_brackets(failure)}.",
         remedy=Remedy(failure_remedy(failure) if failure else _WAIT_FOR_LIST),

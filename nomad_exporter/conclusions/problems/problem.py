@@ -42,7 +42,6 @@ class Problem:
     """Something that is wrong with a cluster, an agent, a node, a job, or with what the exporter can see of them."""
 
     kind: Kind
-    severity: Severity
     region: RegionKey
     """Its name is ``unknown`` if the problem concerns all regions of the cluster, or if the region is not known."""
 
@@ -61,8 +60,16 @@ class Problem:
     reason: VerdictReason | FailureReason | None = None
     """The reason of the verdict or of the failed poll that shows the problem, if there is such a reason."""
 
+    own_severity: Severity | None = None
+    """None if the usual severity of the kind applies."""
+
     cause: Problem | None = None
     """The problem of which this problem is an effect, if there is evidence for that."""
+
+    @property
+    def severity(self) -> Severity:
+        """How bad the problem is."""
+        return self.own_severity or self.kind.value.severity
 
     def with_causes(self) -> Iterator[Problem]:
         """Yield this problem, its cause, the cause of that cause, and so on."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.conclusions.problems.kinds import KINDS, NOT_MONITORED, Severity
+from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.web.status.names import region_name
 
@@ -63,7 +63,7 @@ def _likeness(problem: Problem) -> tuple[object, ...]:
 
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
-    row = KINDS[problems[0].kind]
+    row = problems[0].kind.value
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
     template = row.of_one
     if len(subjects) > 1 and row.of_several:

@@ -16,7 +16,7 @@ from tests.support.situations import problems_of, with_dead
 
 def chains(problems):
     """Return each problem, followed by its causes, as kinds and names."""
-    return [[f"{link.kind} {link.name}".strip() for link in problem.with_causes()] for problem in problems]
+    return [[f"{link.kind.name.lower()} {link.name}".strip() for link in problem.with_causes()] for problem in problems]
 
 
 def test_dead_servers_cause_the_outage_and_the_outage_causes_the_rest():

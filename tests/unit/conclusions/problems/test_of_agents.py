@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Since
 from nomad_exporter.conclusions.situation import situation_of_agents
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
@@ -30,7 +31,7 @@ def test_dead_agent_is_one_problem_whichever_verdicts_and_polls_show_it():
     [not_live] = problems(*SERVER, *DEAD, failed(SELF))
 
     for problem in (not_ready, not_live):
-        assert (problem.kind, problem.reason, problem.since) == ("agent_silent", "unresponsive", Since(NOW.wall))
+        assert (problem.kind, problem.reason, problem.since) == (Kind.AGENT_SILENT, "unresponsive", Since(NOW.wall))
         assert problem.remedy.advice == VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
         assert "connection refused" in problem.message
 

@@ -25,7 +25,7 @@ def test_worst_nodes_come_first_each_with_its_command():
 
     problems = problems_of(nodes={RegionKey("default", "west"): nodes})
 
-    assert [(problem.kind, problem.severity, problem.remedy.command) for problem in problems] == [
+    assert [(problem.kind.name.lower(), problem.severity, problem.remedy.command) for problem in problems] == [
         ("node_lost", "warning", "nomad node status -region=west id-e"),
         ("node_disconnected", "warning", "nomad node status -region=west id-d"),
         ("driver_unhealthy", "warning", "nomad node status -verbose -region=west id-c"),

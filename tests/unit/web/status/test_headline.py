@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.conclusions.problems.kinds import KINDS, Kind
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.read.model import Capability, Outcome
@@ -155,7 +155,7 @@ def test_several_clusters_without_problems_are_counted():
 @pytest.mark.parametrize("kind", Kind)
 def test_every_kind_has_a_title_for_one_and_for_several(kind):
     [one] = problems_of(with_dead("c1"))
-    one = replace(one, kind=kind, severity=KINDS[kind].severity)
+    one = replace(one, kind=kind)
 
     for problems in ([one], [one, replace(one, region=WEST, name="c2")]):
         text = title(problems, has_several_regions=True)
