@@ -78,7 +78,7 @@ class RateLimiter:
 def _truncation(window: _Window) -> Event:
     about = window.first.about
     if about.region:
-        name = f"{about.region.cluster}/{about.region.name}"
+        name = about.region.full_name
         # Every line ``truncated`` says in the field ``agent`` whose limit was reached, even if that is a region.
         about = Entity(about.category, name, (("agent", name),))
     return Event(TRUNCATED, about, {"of": window.first.kind.name, "changes": str(window.omitted)})

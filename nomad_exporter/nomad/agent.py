@@ -32,6 +32,11 @@ class RegionKey(NamedTuple):
     cluster: str
     name: str
 
+    @property
+    def full_name(self) -> str:
+        """The cluster and the region, as in ``prod/global``."""
+        return f"{self.cluster}/{self.name}"
+
 
 RECOVERY_ANSWERS = 20
 """How many answers in a row must have the same ID to prove that only one agent answers at an address.

@@ -110,7 +110,7 @@ class ClusterState:
     @property
     def full_name(self) -> str:
         """Name and region, as in ``prod/global``."""
-        return f"{self.name}/{self.region}"
+        return self.key.full_name
 
     @property
     def quorum(self) -> QuorumState | None:

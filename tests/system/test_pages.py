@@ -124,9 +124,9 @@ def test_filters_are_below_the_heading_of_the_agents(demo: Demo, chromium: Brows
         assert heading["bottom"] <= states["top"]
 
 
-def test_remedy_links_the_recovery_guide_by_its_title(demo: Demo, chromium: Browser) -> None:
+def test_remedy_links_the_recovery_guide(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
-        link = page.page.get_by_role("table", name="Problems").get_by_role("link", name="outage recovery guide")
+        link = page.page.get_by_role("table", name="Problems").get_by_role("link", name=OUTAGE_RECOVERY_GUIDE)
 
         assert link.get_attribute("href") == OUTAGE_RECOVERY_GUIDE
 

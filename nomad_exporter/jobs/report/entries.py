@@ -40,11 +40,6 @@ class SelectionReason(StrEnum):
     AMBIGUOUS_JOB = "ambiguous_job"
 
 
-def region_name(region: RegionKey) -> str:
-    """Return the name of a region for people, such as ``default/global``."""
-    return f"{region.cluster}/{region.name}"
-
-
 def region_labels(region: RegionKey) -> Mapping[str, str]:
     """Return the JSON keys that identify a region."""
     return {"nomad_cluster": region.cluster, "nomad_region": region.name}
@@ -54,7 +49,7 @@ def job_name(placed: PlacedJob, *, with_region: bool) -> str:
     """Return the name of a job for people, such as ``shop/web`` or ``shop/web in default/global``."""
     name = printable(str(placed.judged.job.key))
     if with_region:
-        return f"{name} in {region_name(placed.region)}"
+        return f"{name} in {placed.region.full_name}"
     return name
 
 
@@ -67,10 +62,10 @@ def job_labels(placed: PlacedJob) -> Mapping[str, str]:
 def gap_report(region: RegionKey, gap: JobsGap) -> Report:
     """Return the report on a region whose jobs have no verdicts."""
     return Report(
-        name=region_name(region),
+        name=region.full_name,
         state=CheckState.UNKNOWN,
         reason=gap.reason,
-        message=f"The jobs of {region_name(region)} {_GAPS[gap.reason]}: {gap.cause}.",
+        message=f"The jobs of {region.full_name} {_GAPS[gap.reason]}: {gap.cause}.",
         remedy=gap.remedy,
         labels=region_labels(region),
     )

@@ -8,7 +8,7 @@ from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
-from nomad_exporter.jobs.report.entries import gap_report, job_name, region_name
+from nomad_exporter.jobs.report.entries import gap_report, job_name
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.jobs.report.survey import Aspect, Survey
 
@@ -80,7 +80,7 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
     if survey.gaps:
         yield gap_report(*survey.gaps[0]).message
     if len(survey.gaps) > 1:
-        others = [f"{region_name(region)} ({gap.reason})" for region, gap in survey.gaps[1:]]
+        others = [f"{region.full_name} ({gap.reason})" for region, gap in survey.gaps[1:]]
         yield f"Also without an answer: {format_list(others)}."
     if survey.not_checked and selection.job:
         # The verdict of a job that seems to run well already says what is not monitored.
@@ -92,7 +92,7 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
 
 def describe_regions(survey: Survey) -> str:
     """Return the names of the regions that were read."""
-    return format_list([region_name(region) for region in survey.read])
+    return format_list([region.full_name for region in survey.read])
 
 
 def describe_namespaces(survey: Survey) -> str:
