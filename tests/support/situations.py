@@ -12,13 +12,19 @@ from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
 from nomad_exporter.web.status.overview import Overview, build_overview
-from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
+from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
 from tests.support.pages import NOW
 
 
 def with_dead(*names: str, voters: int = 3) -> Fleet:
-    """Return a cluster with the client ``c1``, in which the named agents have failed one poll."""
+    """Return a cluster with the client ``c1``, in which the named agents have failed one poll.
+
+    If the other servers are no majority, they have no leader.
+    """
     fleet = {**cluster(voters), "c1": client()}
+    survivors = [name for name in cluster(voters) if name not in names]
+    if len(survivors) <= voters // 2:
+        fleet |= {name: leaderless(fleet[name]) for name in survivors}
     return fleet | {name: dead(fleet[name]) for name in names}
 
 

@@ -25,6 +25,10 @@ class _Suspects(NamedTuple):
         candidates = (self.problems.get((kind, region, name)) for kind in kinds)
         return next(filter(None, candidates), None)
 
+    def cluster_of(self, problem: Problem) -> ClusterState:
+        """Return the cluster that a problem of a cluster is about."""
+        return next(cluster for cluster in self.situation.clusters if cluster.key == problem.region)
+
 
 _OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 
@@ -50,8 +54,7 @@ def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Pr
 
 def _broken_server(problem: Problem, suspects: _Suspects) -> Problem | None:
     """Return the problem of the first server without whose fault the cluster would be better off."""
-    cluster = next(cluster for cluster in suspects.situation.clusters if cluster.key == problem.region)
-    for name in sorted(_missed_servers(problem.kind, cluster)):
+    for name in sorted(_missed_servers(problem.kind, suspects.cluster_of(problem))):
         fault = suspects.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
         if fault and fault.reason not in _REASONS_WITHOUT_LEADER:
             return fault
@@ -65,14 +68,21 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
     if kind in (Kind.NO_LEADER, Kind.LEADER_HANGS):
         return [quorum.elected.agent] if quorum.elected else []
     lost_voters = [quorum.names[voter] for voter in quorum.lost]
+    if kind is Kind.QUORUM_LOST:
+        # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
+        are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
+        return [] if are_enough_left else lost_voters
     return lost_voters or list(quorum.absent)
 
 
 def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
-    """Return the outage of the region. Nodes and jobs are read only from a server that reaches its leader."""
+    """Return the outage of a region in which no server reaches a leader, so that no nodes or jobs can be read."""
     if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
         return None
-    return suspects.find(_OUTAGES, problem.region)
+    outage = suspects.find(_OUTAGES, problem.region)
+    if outage is None or suspects.cluster_of(outage).has_leader:
+        return None
+    return outage
 
 
 def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:

@@ -29,7 +29,17 @@ _KIND_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 def find_problems(situation: Situation) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
     problems = [problem for finder in _FINDERS for problem in finder(situation)]
-    return sorted(connect_causes(problems, situation), key=_rank)
+    return sorted(connect_causes(_without_repeats(problems), situation), key=_rank)
+
+
+def _without_repeats(problems: Sequence[Problem]) -> list[Problem]:
+    """Leave out the failed polls that a problem of their region already reports, such as a failed read of jobs."""
+    reported = {(problem.region, problem.remedy) for problem in problems if not problem.name}
+    return [
+        problem
+        for problem in problems
+        if problem.kind is not Kind.POLL_FAILING or (problem.region, problem.remedy) not in reported
+    ]
 
 
 def _rank(problem: Problem) -> tuple[int, int]:

@@ -74,7 +74,7 @@ class Kind(Enum):
         _UNKNOWN, "node {names} has an unknown status{place}", "{count} nodes have an unknown status{place}"
     )
 
-    JOB_DOWN = KindRow(_CRITICAL, "job {names} is down{place}", "{count} jobs are down{place}")
+    JOB_DOWN = KindRow(_CRITICAL, "job {names} is down{place}", "jobs {names} are down{place}")
     JOB_STARTING = KindRow(_WARNING, "job {names} does not run yet{place}", "{count} jobs do not run yet{place}")
     JOB_DEGRADED = KindRow(_WARNING, "job {names} is degraded{place}", "{count} jobs are degraded{place}")
     JOB_FAULTY = KindRow(_WARNING, "job {names} needs attention{place}", "{count} jobs need attention{place}")

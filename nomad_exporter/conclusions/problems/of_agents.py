@@ -12,7 +12,7 @@ from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import HEALTH, SOURCES
+from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import VerdictReason
@@ -92,8 +92,7 @@ def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
     """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
     sources: dict[Failure, list[str]] = {}
     for state in snapshot.source_states:
-        # A failed read of nodes or jobs is a problem of the region.
-        if state.failure and state.source in SOURCES:
+        if state.failure:
             sources.setdefault(state.failure, []).append(state.source.name)
     return sources
 

@@ -31,10 +31,11 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
 def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
     cluster = discovery.cluster
     undiscovered = find_undiscovered(Question.READY, discovery)
-    if undiscovered:  # Its message names the failure of discovery.
+    if undiscovered:
         yield _problem(Kind.NOT_DISCOVERED, cluster, undiscovered.message, undiscovered.remedy)
-    else:
-        for gap in find_failures(discovery):
+    for gap in find_failures(discovery):
+        is_reported = undiscovered is not None and undiscovered.remedy == gap.remedy
+        if not is_reported:
             yield _problem(Kind.DISCOVERY_FAILING, cluster, gap.message, gap.remedy)
 
     is_blind = any(region.has_only_refused_servers for region in discovery.regions.values())

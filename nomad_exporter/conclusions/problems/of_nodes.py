@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
@@ -38,6 +39,19 @@ _KINDS: Mapping[NodeCondition, Kind] = {
 _WAIT_FOR_LIST = "Wait a few seconds. If this lasts, check that a monitored server responds and reaches its leader."
 
 
+class _Escalation(NamedTuple):
+    """A severity above the usual severity of a kind, and the sentence that explains it."""
+
+    severity: Severity
+    finding: str
+
+
+_OUTAGE = _Escalation(Severity.CRITICAL, "Most nodes of the region are missing.")
+_LONG_MAINTENANCE = _Escalation(
+    Severity.WARNING, "At least half of the region's running nodes have been in maintenance for over two hours."
+)
+
+
 def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the nodes of each region. The newest fault and the oldest maintenance come first."""
     for region, known in situation.nodes.items():
@@ -48,21 +62,18 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
 
 
 def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation) -> Iterator[Problem]:
-    raised: dict[NodeCondition, Severity] = {}
-    if _has_lost_most(nodes):
-        raised |= dict.fromkeys(MISSING, Severity.CRITICAL)
-    if _is_maintenance_overdue(nodes, situation.now):
-        raised |= dict.fromkeys(MAINTENANCE, Severity.WARNING)
-
+    escalations = _find_escalations(nodes, situation.now) if situation.node_ids is None else {}
     for judged in sorted(filter(situation.has_node, nodes.with_condition(*_KINDS)), key=_interest):
+        message = _with_placement(describe_node(judged), judged.node)
+        escalation = escalations.get(judged.condition)
         yield Problem(
             kind=_KINDS[judged.condition],
-            own_severity=raised.get(judged.condition),
             region=region,
             name=judged.node.name,
             since=Since(judged.since, judged.is_since_exact),
-            message=_with_placement(describe_node(judged), judged.node),
+            message=f"{message} {escalation.finding}" if escalation else message,
             remedy=node_remedy(judged, region.name),
+            own_severity=escalation.severity if escalation else None,
         )
     for judged in filter(situation.has_node, nodes.with_unhealthy_drivers):
         drivers = "; ".join(map(describe_driver, judged.unhealthy_drivers))
@@ -84,6 +95,16 @@ def _with_placement(message: str, node: Node) -> str:
     parts = {"datacenter": node.datacenter, "pool": node.pool, "class": node.node_class}
     placement = ", ".join(f"{label} {value}" for label, value in parts.items() if value)
     return f"{message} The node is in {placement}." if placement else message
+
+
+def _find_escalations(nodes: JudgedNodes, now: Instant) -> Mapping[NodeCondition, _Escalation]:
+    """Return the conditions that are worse than usual, because so many nodes of the region have them."""
+    escalations = {}
+    if _has_lost_most(nodes):
+        escalations.update(dict.fromkeys(MISSING, _OUTAGE))
+    if _is_maintenance_overdue(nodes, now):
+        escalations.update(dict.fromkeys(MAINTENANCE, _LONG_MAINTENANCE))
+    return escalations
 
 
 def _has_lost_most(nodes: JudgedNodes) -> bool:

@@ -12,7 +12,10 @@ from nomad_exporter.web.status.names import region_name
 MAX_CLAUSES = 2
 """How many kinds of problems the headline names. The other problems are only counted."""
 
-MAX_NAME = 60
+MAX_NAMES = 3
+"""How many agents, nodes or jobs a title names. The others are only counted."""
+
+MAX_NAME_LENGTH = 60
 """The maximum length of the name of an agent, a node or a job in a title."""
 
 
@@ -45,16 +48,15 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
 
 
 def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[Problem]:
-    """Return the causes of the ``effects`` and their like, if one title can name them all. Otherwise return nothing.
-
-    A lost quorum names one dead server as its cause, but the reader wants to know all of them.
-    """
-    likenesses = {_likeness(effect.cause) for effect in effects if effect.cause}
-    causes = [problem for problem in problems if _likeness(problem) in likenesses]
-    has_one_kind = len({cause.kind for cause in causes}) == 1
-    if has_one_kind and all(effect.cause for effect in effects):
+    """Return the causes of the ``effects``, if all have a cause and one title can name them all."""
+    causes = [effect.cause for effect in effects if effect.cause]
+    if len(causes) < len(effects) or len({cause.kind for cause in causes}) > 1:
+        return []
+    if effects[0].name:
         return causes
-    return []
+    # The problem of a cluster has only the first of its dead servers as its cause, but the reader needs all of them.
+    likenesses = {_likeness(cause) for cause in causes}
+    return [problem for problem in problems if _likeness(problem) in likenesses]
 
 
 def _likeness(problem: Problem) -> tuple[object, ...]:
@@ -73,7 +75,7 @@ def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: b
 
     regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
     return template.format(
-        names=format_list([truncate(name, MAX_NAME) for _, name in subjects]),
+        names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),
         count=len(subjects),
         regions=regions,
         place=f" in {regions}" if has_several_regions else "",

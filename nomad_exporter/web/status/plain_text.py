@@ -87,7 +87,7 @@ def _problems_section(title: str, problems: ProblemList) -> list[str]:
         # A vertical bar in an ID must stay, or a command would be about another node or job.
         lines += [indent + printable(line) for line in _group_lines(group)]
     if problems.omitted:
-        lines.append(f"  {problems.omitted} more of other kinds")
+        lines.append(f"  {problems.omitted} more not listed")
     return lines
 
 

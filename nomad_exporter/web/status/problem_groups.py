@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -16,7 +16,7 @@ from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import duration_text
 
 MAX_PROBLEMS = 10
-"""How many problems of a group get a row, and how many groups are shown without their effects. The rest is counted."""
+"""How many problems of a group get a row, and how many groups of one kind are shown. The rest is only counted."""
 
 MAX_ALL_PROBLEMS = 500
 """Replaces ``MAX_PROBLEMS`` on the page with all rows. Ten thousand rows would take megabytes, and help nobody."""
@@ -98,9 +98,8 @@ def arrange(
     for key in members:
         effects[key.cause].append(key)
 
-    roots = list(dict.fromkeys(_root(key) for key in members))
     groups = []
-    for root in roots[:limit]:
+    for root in _first_of_each_kind(dict.fromkeys(map(_root, members)), limit):
         for key, depth in _with_effects(root, effects):
             shown = members[key][:limit]
             has_advice_of_cause = key.cause is not None and key.cause.advice == key.advice
@@ -126,6 +125,15 @@ def _key(problem: Problem) -> _Key:
 
 def _root(key: _Key) -> _Key:
     return _root(key.cause) if key.cause else key
+
+
+def _first_of_each_kind(keys: Iterable[_Key], limit: int) -> Iterator[_Key]:
+    """Yield at most ``limit`` keys of each kind, so that many problems with different advice hide no other kind."""
+    counts: Counter[Kind] = Counter()
+    for key in keys:
+        counts[key.kind] += 1
+        if counts[key.kind] <= limit:
+            yield key
 
 
 def _with_effects(

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
@@ -11,7 +14,7 @@ from tests.support.discovery import Watcher
 from tests.support.fleets import cluster, dead, leaderless
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.region_jobs import gap, given_up, read
-from tests.support.situations import problems_of, with_dead
+from tests.support.situations import problems_of, situation_of, with_dead
 
 
 def chains(problems):
@@ -21,7 +24,6 @@ def chains(problems):
 
 def test_dead_servers_cause_the_outage_and_the_outage_causes_the_rest():
     fleet = with_dead("s2", "s3")
-    fleet["s1"] = leaderless(fleet["s1"])
 
     assert chains(problems_of(fleet, nodes={REGION: NodesGap()}, jobs=[gap(GapReason.OUTDATED)])) == [
         ["quorum_lost", "agent_silent s2"],
@@ -39,8 +41,20 @@ def test_faults_at_the_same_time_are_not_cause_and_effect():
 
     problems = problems_of(with_dead("s2", "s3", "c1"), nodes=nodes, jobs=[read(given_up()), elsewhere])
 
-    assert [problem.kind for problem in problems if problem.cause] == [Kind.QUORUM_LOST]
-    assert len(problems) == 7
+    assert [problem.kind for problem in problems if problem.cause] == [Kind.QUORUM_LOST, Kind.AGENT_NOT_READY]
+    assert len(problems) == 8
+
+
+def test_stalled_leader_blames_no_server_and_explains_no_unread_list():
+    situation = situation_of(with_dead("s3"), nodes={REGION: NodesGap()})
+    [state] = situation.clusters
+    stalled = replace(state, quorums=(replace(state.quorum, is_stalled=True),))
+
+    assert chains(find_problems(replace(situation, clusters=[stalled]))) == [
+        ["quorum_lost"],
+        ["agent_silent s3"],
+        ["nodes_unread"],
+    ]
 
 
 def test_dead_follower_is_not_why_there_is_no_leader():

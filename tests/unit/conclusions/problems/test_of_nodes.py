@@ -59,7 +59,12 @@ def test_maintenance_is_a_fault_only_if_long_and_large(ready, seconds, severity)
     in_maintenance = [node("a", eligible=False), node("b", eligible=False, draining=True)]
     nodes = judged(*in_maintenance, *(node(f"c{number}") for number in range(ready)), ago=seconds)
 
-    assert [problem.severity for problem in problems_of(nodes={REGION: nodes})] == [severity, severity]
+    problems = problems_of(nodes={REGION: nodes})
+    [of_one_node] = problems_of(nodes={REGION: nodes}, node_ids={"id-a"})
+
+    assert [problem.severity for problem in problems] == [severity, severity]
+    assert problems[0].message.endswith("for over two hours.") is (severity == "warning")
+    assert of_one_node.severity == "notice"
 
 
 def test_unread_list_has_the_failure_of_its_read():

@@ -93,7 +93,7 @@ def test_headline_follows_the_nodes(nodes, tone, expected):
         ([read(service(running=0, starting=1))], Tone.WARN, "Job shop/web does not run yet"),
         ([read(service(running=1))], Tone.WARN, "Job shop/web is degraded"),
         ([read(batch(outcome=Outcome.FAILURE))], Tone.WARN, "Job shop/import needs attention"),
-        ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "99 jobs are down"),
+        ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "Jobs a/0, a/1, a/10 and 96 more are down"),
         ([read(given_up("a/" + "x" * 999))], Tone.BAD, f"Job a/{'x' * 57}… is down"),
         ([read(given_up("a/{names}"))], Tone.BAD, "Job a/{names} is down"),
         (
@@ -132,6 +132,15 @@ def test_effect_is_counted_with_its_cause():
     nodes = {REGION: judged(down("a"), down("b"))}
 
     assert overview_of(with_dead("s3"), nodes=nodes, jobs=[read(given_up())]).headline.endswith("; 1 more problem")
+
+
+def test_cause_of_a_client_is_only_its_own_node():
+    first, second, client_problem = problems_of(with_dead("c1"), nodes={REGION: judged(down("c1"), down("c2"))})
+    effect = replace(client_problem, cause=first)
+
+    assert headline([effect, first, second], "", has_several_regions=False) == (
+        "Client c1 does not respond: node c1 is lost; node c2 is lost"
+    )
 
 
 def test_cause_is_not_named_for_problems_that_do_not_all_have_it():

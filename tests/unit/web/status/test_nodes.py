@@ -9,7 +9,7 @@ import pytest
 
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nodes.subject import NODES
-from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS
@@ -62,6 +62,17 @@ def test_unread_nodes_are_unknown_unless_the_token_may_not_list_them() -> None:
 
     assert status_of(site_of(store_of(*server))) == "unknown: The state of nodes is unknown"
     assert status_of(site_of(store_of(*server, DENIED))) == f"ok: {WORKS}; nodes are not monitored"
+
+
+def test_failed_read_is_shown_once_whether_or_not_the_list_is_still_fresh() -> None:
+    site = site_with_nodes(node("c1"))
+    site.store.record(agent("a1"), DENIED)
+    while_fresh = page_of(site)
+    site.regions.configure(replace(subject, max_age=-1.0) for subject in site.regions.subjects)
+
+    remedy = failure_remedy(DENIED.outcome)
+    assert "a1: Poll of nodes failed (HTTP 403)." in while_fresh
+    assert while_fresh.count(remedy) == page_of(site).count(remedy) == 1
 
 
 def test_page_does_not_turn_green_when_the_list_of_a_lost_node_expires() -> None:

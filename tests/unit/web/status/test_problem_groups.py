@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS, arrange
@@ -22,6 +23,7 @@ def test_cause_has_the_place_of_its_worst_effect_and_hides_no_effect():
     assert groups == [
         (0, "warning", ["s2", "s3"]),
         (1, "critical", ["default/global"]),
+        (2, "warning", ["s1"]),
         (2, "unknown", ["default/global"]),
         (0, "critical", ["shop/payments"]),
     ]
@@ -50,7 +52,9 @@ def test_rows_and_groups_are_limited_and_the_rest_is_counted(has_all_rows, limit
     alike = [replace(one, name=f"c{number}") for number in range(600)]
     different = [replace(one, remedy=Remedy(f"Advice {number}.")) for number in range(600)]
 
-    listed = arrange([*alike, *different], NOW, has_several_regions=False, has_all_rows=has_all_rows)
+    other_kind = replace(one, kind=Kind.POLL_FAILING)
+
+    listed = arrange([*alike, *different, other_kind], NOW, has_several_regions=False, has_all_rows=has_all_rows)
 
     assert (len(listed.groups[0].rows), listed.groups[0].omitted) == (limit, 600 - limit)
-    assert (len(listed.groups), listed.omitted) == (limit, 601 - limit)
+    assert (len(listed.groups), listed.omitted) == (limit + 1, 601 - limit)
