@@ -37,7 +37,7 @@ def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]
     if listing.answer.obstacle:
         return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age)
     if not listing.is_fresh(now):
-        return RegionJobs(region, _explain_gap(GapReason.OUTDATED, agents.servers_of(region)), age)
+        return RegionJobs(region, _explain_gap(GapReason.OUTDATED, agents.servers_of(region)), age, listing.judgement)
     return RegionJobs(region, listing.judgement, age)
 
 

@@ -23,6 +23,9 @@ class NodesGap(NamedTuple):
     failure: Failure | None = None
     """Why a read has failed, if one has."""
 
+    outdated: JudgedNodes | None = None
+    """The nodes of the last list, if there was one."""
+
 
 RegionNodes = Mapping[RegionKey, JudgedNodes | NodesGap]
 """The judged nodes of each region, or why there are none."""
@@ -39,8 +42,8 @@ def _explain_gap(known: Knowledge, region: RegionKey) -> NodesGap:
     outcomes = [server[NODES].failure for server in known.store.servers_of(region)]
     failures = [failure for failure in outcomes if failure]
     denials = [failure for failure in failures if failure.reason is FailureReason.UNAUTHORIZED]
-    # A token that stops working must not turn the page green while the last list had a lost node.
-    was_ever_read = known.regions.get(region, NODES) is not None
-    if denials and not was_ever_read:
+    listing = known.regions.get(region, NODES)
+    # A token that stops working after a read is a fault, and does not mean that nodes are not monitored.
+    if denials and listing is None:
         return NodesGap(is_monitored=False, failure=denials[0])
-    return NodesGap(failure=next(iter(failures), None))
+    return NodesGap(failure=next(iter(failures), None), outdated=listing.judgement if listing else None)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, Since
+from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.jobs.judge.states import Condition, JobState
@@ -69,11 +69,17 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
             yield from _deployments(entry.region, known)
         else:
             yield _gap_problem(entry.region, known)
+        if entry.outdated:
+            yield from as_last_seen(_fault(entry.region, judged) for judged in entry.outdated.not_ok)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
     for region, judged in jobs:
-        since = Since(judged.since, is_exact=not judged.is_since_first_read)
-        yield _job_problem(_FAULTS[judged.verdict.condition], region, judged, since)
+        yield _fault(region, judged)
+
+
+def _fault(region: RegionKey, judged: JudgedJob) -> Problem:
+    since = Since(judged.since, is_exact=not judged.is_since_first_read)
+    return _job_problem(_FAULTS[judged.verdict.condition], region, judged, since)
 
 
 def _deployments(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, Since
+from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
@@ -57,7 +57,10 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
     for region, known in situation.nodes.items():
         if isinstance(known, JudgedNodes):
             yield from _problems_of_list(region, known, situation)
-        elif situation.node_ids is None:
+            continue
+        if known.outdated:
+            yield from as_last_seen(_problems_of_list(region, known.outdated, situation))
+        if situation.node_ids is None:
             yield _gap_problem(region, known)
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
@@ -77,3 +77,10 @@ class Problem:
         while problem:
             yield problem
             problem = problem.cause
+
+
+def as_last_seen(problems: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield the faults that an outdated read has shown. A fault does not end because the exporter cannot see it."""
+    for problem in problems:
+        if problem.severity in (Severity.CRITICAL, Severity.WARNING):
+            yield replace(problem, message=f"{problem.message} This was last seen in a read that is out of date.")

@@ -44,6 +44,9 @@ class RegionJobs:
     age: float | None = None
     """The seconds since the newest successful read, or None if there was none."""
 
+    outdated: JudgedJobs | None = None
+    """The last verdicts, if they are too old to answer a question."""
+
 
 SWITCHED_OFF = JobsGap(GapReason.NOT_MONITORED, "they are switched off", Remedy("To monitor jobs, set --poll.jobs."))
 

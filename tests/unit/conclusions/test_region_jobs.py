@@ -47,6 +47,7 @@ def test_verdicts_are_shown_until_they_are_outdated(site):
     (region,) = site.jobs(NOW + MAX_AGE)
     assert (region.known.jobs, region.age) == (jobs, MAX_AGE)
     assert gap(site, MAX_AGE + 1) == ("outdated", "the next read has not ended")
+    assert site.jobs(NOW + MAX_AGE + 1)[0].outdated is region.known
 
 
 def test_gap_names_the_failure_of_the_read(site):

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Since
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason
@@ -84,3 +87,12 @@ def test_gap_has_its_cause_and_its_remedy(reason):
     [problem] = problems_of(jobs=[gap(reason)])
 
     assert (problem.message, problem.remedy.advice) == ("The jobs have no verdicts, because the cause.", "The remedy.")
+
+
+def test_fault_outlasts_the_read_that_showed_it():
+    last = read(given_up(), unread(), deploying(name="shop/api"))
+
+    down, unknown = problems_of(jobs=[replace(gap(GapReason.OUTDATED), outdated=last.known)])
+
+    assert (down.name, down.severity, unknown.kind) == ("shop/payments", "critical", Kind.JOBS_UNREAD)
+    assert down.message.endswith(" This was last seen in a read that is out of date.")

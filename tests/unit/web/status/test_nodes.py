@@ -80,7 +80,7 @@ def test_page_does_not_turn_green_when_the_list_of_a_lost_node_expires() -> None
     site.store.record(agent("a1"), DENIED)
     site.regions.configure(replace(subject, max_age=-1.0) for subject in site.regions.subjects)
 
-    assert status_of(site) == "unknown: The state of nodes is unknown"
+    assert status_of(site) == "warning: Node c1 is lost; the state of nodes is unknown"
     assert "servers list" not in page_of(site, "/health/live?agent=c1")
 
 
