@@ -25,17 +25,20 @@ def evaluate_agents(
     All monitored servers provide evidence for the verdict ``quorum``, even if they are not in ``entries``. The remedy
     for a client that does not respond fits what the servers say about its node.
     """
-    evaluations = _evaluate(known, [entry.snapshot for entry in entries], now, questions)
-    if any(evaluation.is_silent for evaluation in evaluations):
-        return with_advice(evaluations, known.nodes(now), now)
+    selected = [entry.snapshot for entry in entries]
+    if Question.QUORUM in questions:
+        evaluations = _evaluate_with_quorum(known, selected, now, questions)
+    else:
+        evaluations = evaluate((), selected, now, known.thresholds, questions)
+    for evaluation in evaluations:
+        if evaluation.is_silent:  # That is rare, so most probes never look at the nodes.
+            return with_advice(evaluations, known.nodes(now), now)
     return evaluations
 
 
-def _evaluate(
+def _evaluate_with_quorum(
     known: Knowledge, selected: Sequence[Snapshot], now: Instant, questions: Collection[Question]
 ) -> list[Evaluation]:
-    if Question.QUORUM not in questions:
-        return evaluate((), selected, now, known.thresholds, questions)
     fleet = [entry.snapshot for entry in known.store.entries()]
     evaluations = evaluate(fleet, selected, now, known.thresholds, questions)
     gaps = {}

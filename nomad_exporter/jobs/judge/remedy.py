@@ -29,10 +29,12 @@ class JobRemedy(NamedTuple):
     def in_region(self, region: str) -> Remedy:
         """Return the remedy with its commands, for the job in this ``region``."""
         command = partial(nomad_command, region=region, options={"namespace": self.key.namespace})
-        advice = self.advice.format(
-            resume=command("deployment resume", self.deployment_id),
-            fail=command("deployment fail", self.deployment_id),
-        )
+        advice = self.advice
+        if "{" in advice:  # Most advice has no placeholder, and thousands of jobs can break at once.
+            advice = advice.format(
+                resume=command("deployment resume", self.deployment_id),
+                fail=command("deployment fail", self.deployment_id),
+            )
         if self.state in _ACTIONS:
             return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
         return Remedy(advice, command("job status", self.key.id))
