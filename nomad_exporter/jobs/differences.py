@@ -13,7 +13,7 @@ from nomad_exporter.changes.events import Entity, Event, Kind
 from nomad_exporter.jobs.events import JobChange, about_job, condition_event, deployment_event, scaling_event
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.verdict import JobVerdict, JudgedJob, JudgedJobs
+from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict, JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.nomad.agent import RegionKey
 
@@ -23,7 +23,7 @@ _PROBLEMS: Mapping[Condition, Kind] = {
     Condition.FAULTY: JobChange.FAULTY,
 }
 
-_NO_RECOVERY = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DISABLED, JobState.ENDED})
+_NO_RECOVERY = IDLE_STATES | {JobState.ENDED}
 """The states that end a problem without showing that the job works."""
 
 _DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, Kind] = {

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from nomad_exporter.jobs.read.model import (
     Deployment,
     DeploymentStatus,
@@ -12,6 +14,7 @@ from nomad_exporter.jobs.read.model import (
     Runs,
     Schedule,
 )
+from nomad_exporter.jobs.read.troubles import Cause, Origin, Phase, Trouble
 
 NOON = 1_798_286_400.0
 """2026-12-26 12:00 UTC."""
@@ -23,6 +26,18 @@ KEY = JobKey("shop", "pay")
 
 def group(running, wanted=None, name="app", **counts):
     return Group(name=name, running=running, wanted=wanted, **counts)
+
+
+def trouble(cause, phase=Phase.GONE, **changed):
+    """Return a trouble of the task ``web`` that began at noon, on the client ``c1``."""
+    origin = Origin(allocation_id="0a1b2c3d-0000", node_id="9f8e7d6c-0000", node_name="c1")
+    fields = {"group": "app", "task": "web", "origin": origin, "began": NOON, "last_change": NOON, **changed}
+    return Trouble(cause=Cause(cause), phase=phase, **fields)
+
+
+def loop(phase=Phase.STARTING, **changed):
+    """Return the crash loop of a task that exits with code 1."""
+    return trouble("exited", phase, **{"detail": "1", "loop_until": math.inf, **changed})
 
 
 def _job(kind, scheduler, groups, changed):
@@ -43,7 +58,7 @@ def batch(*groups, **changed):
 
 
 def parameterized(*groups, **changed):
-    return _job(JobKind.PARAMETERIZED, "batch", groups, changed)
+    return _job(JobKind.PARAMETERIZED, "batch", groups, {"runs": runs(), **changed})
 
 
 def periodic(runs, *groups, **changed):

@@ -7,6 +7,7 @@ from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.read.endpoints.fields import filter_text
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.nomad.failures import Failure
@@ -35,12 +36,23 @@ def read_recording(**options):
     recording = json.loads(RECORDING.read_text(encoding="utf-8"))
 
     def send(path, *_, **__):
-        response = recording["responses"][path]
+        response = recording["responses"].get(path) or _unrecorded(recording["responses"], path)
         assert response["status"] == 200
         return json_reply(response["body"], response["index"])
 
     now = Instant(recording["time"], 0.0)
     return read_jobs(Session(send, lambda: now, 10.0), JobOptions(**options), None), now.wall
+
+
+def _unrecorded(responses, path):
+    """Return the answer about allocations that the recording has under another path, or else an empty list."""
+    assert "/allocations" in path or "&prefix=" in path
+    if path.startswith("/v1/job/"):
+        job_id = unquote(path.split("/")[3])
+        for recorded_path, response in responses.items():
+            if f'JobID == "{filter_text(job_id)}"' in unquote(recorded_path):
+                return response
+    return {"status": 200, "body": [], "index": 1}
 
 
 class JobServer:
@@ -57,7 +69,11 @@ class JobServer:
         self.jobs = {}
         self.scales = {}
         self.schedules = {}
+        self.tasks = {}
+        """The tasks in the specification of a job, by its ID."""
         self.allocations = {}
+        self.allocations_index = 1
+        self.restless = []
         self.deployments = []
         self.evaluations = []
         self.token = {"*": EVERYTHING}
@@ -99,6 +115,22 @@ class JobServer:
         run_id = f"{parent}/periodic-{launched}"
         self.put(run_id, summary=summary, Type="batch", Status=status, ParentID=parent)
         return run_id
+
+    def put_dispatched(self, parent, launched, status="dead", id_prefix="", **summary):
+        """Add or change a dispatched run, count it in the summary of its parent, and return its ID."""
+        run_id = f"{parent}/dispatch-{id_prefix}{launched}-0123abcd"
+        fields = {"Type": "batch", "Status": status, "ParentID": parent, "SubmitTime": launched * 10**9}
+        self.put(run_id, summary=summary, Dispatched=True, **fields)
+        parent_summary = self.jobs["default", parent]["JobSummary"]
+        parent_summary["Children"]["Dead" if status == "dead" else "Running"] = 1
+        parent_summary["ModifyIndex"] = self.index
+        return run_id
+
+    def stir(self, job_id, *allocations):
+        """Let the allocations of a job change without any count, as they do when a sidecar crashes."""
+        self.allocations[job_id] = list(allocations)
+        self.allocations_index += 1
+        self.restless.append({"Namespace": "default", "JobID": job_id, "ModifyIndex": self.allocations_index})
 
     def purge(self, job_id):
         self.index += 1
@@ -158,17 +190,30 @@ class JobServer:
             return DENIED
         if url.path.startswith("/v1/job/"):
             return self._about_job(query["namespace"], url.path.removeprefix("/v1/job/"))
-        if url.path == "/v1/allocations":
+        if query.get("filter", "").startswith("JobID =="):
             job_id = query["filter"].split('"')[1].encode().decode("unicode_escape")
             return json_reply(self.allocations[job_id])
+        if url.path == "/v1/jobs" and "prefix" in query:
+            return json_reply(self._dispatched(query), self.index)
         items, index = {
-            "/v1/jobs": (self.jobs.values(), self.index),
+            "/v1/jobs": ([job for job in self.jobs.values() if not job.get("Dispatched")], self.index),
+            "/v1/allocations": (self.restless, self.allocations_index),
             "/v1/deployments": (self.deployments, self.deployments_index),
             "/v1/evaluations": (self.evaluations, 1),
         }[url.path]
         if "per_page" in query or "prefix" in query:
             items = []
         return json_reply([item for item in items if is_allowed(item["Namespace"])], index)
+
+    def _dispatched(self, query):
+        runs = [job for _, job in sorted(self.jobs.items()) if job["ID"].startswith(query["prefix"])]
+        runs = [run for run in runs if (run["Status"] == "dead") == ("==" in query["filter"])]
+        if "/periodic-" in query["filter"]:
+            runs = [run for run in runs if "/periodic-" in run["ID"]]
+        runs = [run for run in runs if f"default.{run['ID']}" >= query.get("next_token", "")]
+        if "reverse" in query:
+            runs.reverse()
+        return runs[: int(query.get("per_page", len(runs)))]
 
     def _about_job(self, namespace, path):
         segment, _, endpoint = path.partition("/")
@@ -177,7 +222,9 @@ class JobServer:
             return json_reply(self.allocations.get(key[1], []))
         if endpoint == "scale":
             return json_reply({"TaskGroups": {"app": self.scales[key]}})
-        return json_reply({"ID": key[1], "Periodic": self.schedules[key], "Meta": {"password": "hunter2"}})
+        groups = [{"Name": "app", "Tasks": self.tasks.get(key[1])}]
+        specification = {"ID": key[1], "Periodic": self.schedules.get(key), "TaskGroups": groups}
+        return json_reply({**specification, "Meta": {"password": "hunter2"}})
 
 
 def _needed_capabilities(path):
@@ -189,9 +236,10 @@ def _needed_capabilities(path):
     return {"read-job"}
 
 
-def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desired="run", ended=START):
+def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desired="run", ended=START, **fields):
     """Return an allocation. It is younger than every job of a test, unless ``created`` is ``BEFORE_ALL_JOBS``."""
     return {
+        "ID": f"{created % 10**8:08}-{node}",
         "Name": name,
         "TaskGroup": "app",
         "NodeID": f"id-{node}",
@@ -200,5 +248,7 @@ def allocation(status, *, node="c1", name="app[0]", created=1, version=0, desire
         "DesiredStatus": desired,
         "JobVersion": version,
         "CreateIndex": created - BEFORE_ALL_JOBS,
+        "CreateTime": ended * 10**9,
         "ModifyTime": ended * 10**9,
+        **fields,
     }

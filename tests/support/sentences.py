@@ -107,8 +107,8 @@ WORKS = overview_of(_SERVERS).headline
 NO_KNOWN_LEADER = overview_of({name: leaderless(each) for name, each in _SERVERS.items()}).headline
 
 JOBS_NOT_MONITORED = overview_of(jobs=[gap(GapReason.NOT_MONITORED)]).headline.removeprefix(f"{WORKS}; ")
-GIVEN_UP = judge_job(given_up(), NOW.wall).cause
-"""The cause in the verdict about a service that is dead."""
+GIVEN_UP = judge_job(given_up(), NOW.wall).explanation
+"""The explanation in the verdict about a service that is dead."""
 
 # The exporter produces these sentences only with files, requests or a process, so they are copied here, and only here.
 

@@ -51,7 +51,7 @@ _LOSSES: Mapping[Capability, _Loss] = {
     ),
     Capability.READ_JOB: _Loss(
         Severity.NOTICE,
-        "deployments, reasons for failed placements, overdue and disabled periodic jobs, "
+        "the causes of faults, crash loops, interrupted runs, deployments, overdue and disabled periodic jobs, "
         "and system jobs that are missing on a node",
         "To detect them, the token in --nomad.jobs-token-file must have read-job.",
     ),

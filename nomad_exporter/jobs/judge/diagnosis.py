@@ -5,43 +5,47 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from nomad_exporter.jobs.judge.remedy import JobRemedy
-from nomad_exporter.jobs.judge.states import JOB_STATES, Condition, JobState
+from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
+from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.troubles import Cause, Trouble
+
+_UNKNOWN_TROUBLE = Trouble(cause=Cause.UNKNOWN, group="")
 
 
 class Diagnosis(NamedTuple):
     """The state of a job, and why it has this state."""
 
     state: JobState
-    cause: str = ""
+    explanation: str = ""
+    trouble: Trouble | None = None
     advice: str = ""
-    """Replaces the general advice of the state."""
+    """Replaces the advice of the state and of the cause."""
 
 
 def build_verdict(
     key: JobKey,
-    state: JobState,
+    diagnosis: Diagnosis,
     finding: str,
-    cause: str = "",
     *,
     condition: Condition | None = None,
-    advice: str = "",
     deployment_id: str = "",
     valid_until: float = math.inf,
 ) -> JobVerdict:
-    """Return a verdict with the remedy of its state, whose command is about the job or the run ``key``.
+    """Return a verdict with the remedy of its state and its cause, whose command is about the job or the run ``key``.
 
-    Without a ``condition``, the verdict has the mildest condition of its state. Without ``advice``, the remedy
-    begins with the general advice of the state.
+    Without a ``condition``, the verdict has the mildest condition of its state.
     """
-    advice = advice or JOB_STATES[state].advice
+    state = diagnosis.state
+    condition = condition or JOB_STATES[state].conditions[-1]
+    advice = diagnosis.advice or advice_for(state, diagnosis.trouble)
     return JobVerdict(
         state=state,
-        condition=condition or JOB_STATES[state].conditions[-1],
+        condition=condition,
         finding=finding,
-        cause=cause,
-        next_step=JobRemedy(state, key, advice, deployment_id) if advice else None,
+        explanation=diagnosis.explanation,
+        trouble=(diagnosis.trouble or _UNKNOWN_TROUBLE) if condition in BROKEN else None,
+        next_step=JobRemedy(state, key, advice, deployment_id, diagnosis.trouble) if advice else None,
         valid_until=valid_until,
     )

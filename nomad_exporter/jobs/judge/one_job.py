@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from nomad_exporter.jobs.judge.batch import judge_batch
-from nomad_exporter.jobs.judge.diagnosis import build_verdict
+from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.periodic import judge_periodic
+from nomad_exporter.jobs.judge.runs import judge_parameterized
 from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JobVerdict
@@ -18,20 +19,21 @@ def judge_job(job: Job, now: float) -> JobVerdict:
     """
     # A stopped job keeps its counts, its deployment and its schedule, and can have any status.
     if job.is_stopped:
-        return build_verdict(job.key, JobState.STOPPED, "stopped")
+        return build_verdict(job.key, Diagnosis(JobState.STOPPED), "stopped")
     verdict = _judge_by_kind(job, now)
     if verdict.ok and not job.is_read:
-        return build_verdict(job.key, JobState.UNREAD, "not read completely", valid_until=verdict.valid_until)
+        unread = Diagnosis(JobState.UNREAD)
+        return build_verdict(job.key, unread, "not read completely", valid_until=verdict.valid_until)
     return verdict
 
 
 def _judge_by_kind(job: Job, now: float) -> JobVerdict:
-    match job.kind:
-        case JobKind.SERVICE | JobKind.SYSTEM:
-            return judge_service(job, now)
-        case JobKind.BATCH:
-            return judge_batch(job)
-        case JobKind.PERIODIC:
-            return judge_periodic(job, now)
-        case JobKind.PARAMETERIZED:
-            return build_verdict(job.key, JobState.PARAMETERIZED, "parameterized", "its runs are not monitored")
+    if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
+        return judge_service(job, now)
+    if job.kind is JobKind.BATCH:
+        return judge_batch(job, now)
+    if job.runs is None:
+        return build_verdict(job.key, Diagnosis(JobState.UNREAD), "runs not read")
+    if job.kind is JobKind.PERIODIC:
+        return judge_periodic(job, job.runs, now)
+    return judge_parameterized(job, job.runs, now)

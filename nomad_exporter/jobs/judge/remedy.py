@@ -6,25 +6,32 @@ from collections.abc import Mapping
 from functools import partial
 from typing import NamedTuple
 
-from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.causes import CAUSES, Look
+from nomad_exporter.jobs.judge.states import JOB_STATES, JobState
 from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.reports.remedy import Remedy, nomad_command
 
 _ACTIONS: Mapping[JobState, str] = {
     JobState.AWAITING_PROMOTION: "job promote",
     JobState.OVERDUE: "job periodic force",
 }
-"""The command that carries out the advice of a state. For any other state, the command is ``nomad job status``."""
+"""The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
+
+_SHORT_ID = 8
+"""How many characters of an allocation's or a node's ID Nomad's own output shows."""
 
 
 class JobRemedy(NamedTuple):
     """What to do about the job or the run ``key``."""
 
     state: JobState
+    """The state whose advice applies."""
     key: JobKey
     advice: str
     """Sentences, in which ``{resume}`` and ``{fail}`` stand for the commands about the job's deployment."""
     deployment_id: str = ""
+    trouble: Trouble | None = None
 
     def in_region(self, region: str) -> Remedy:
         """Return the remedy with its commands, for the job in this ``region``."""
@@ -37,4 +44,28 @@ class JobRemedy(NamedTuple):
             )
         if self.state in _ACTIONS:
             return Remedy(advice, command(_ACTIONS[self.state], self.key.id), is_action=True)
-        return Remedy(advice, command("job status", self.key.id))
+        return Remedy(advice, self._first_look(region))
+
+    def _first_look(self, region: str) -> str:
+        trouble = self.trouble
+        options = {"namespace": self.key.namespace}
+        if trouble is None or not trouble.origin.allocation_id:
+            return nomad_command("job status", self.key.id, region=region, options=options)
+        allocation = trouble.origin.allocation_id[:_SHORT_ID]
+        match CAUSES[trouble.cause].look:
+            case Look.LOGS:
+                options["task"] = trouble.task
+                return nomad_command("alloc logs -stderr", allocation, region=region, options=options)
+            case Look.NODE:
+                return nomad_command("node status", trouble.origin.node_id[:_SHORT_ID], region=region)
+            case Look.ALLOCATION:
+                return nomad_command("alloc status", allocation, region=region, options=options)
+
+
+def advice_for(state: JobState, trouble: Trouble | None) -> str:
+    """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
+    row = JOB_STATES[state]
+    about_cause = CAUSES[trouble.cause].advice if trouble else ""
+    if not about_cause:
+        return row.advice
+    return f"{about_cause} {row.sequel}".rstrip()

@@ -6,16 +6,31 @@ The counts decide the condition. The first rule in ``_RULES`` that applies names
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from nomad_exporter.base.text import format_count, format_list, printable
-from nomad_exporter.jobs.judge.deployments import describe_deployment, is_stuck, next_change, progress_expected_by
+from nomad_exporter.jobs.judge import deployments
+from nomad_exporter.jobs.judge.causes import CAUSES, describe_trouble
+from nomad_exporter.jobs.judge.deployments import describe_deployment, is_stuck, progress_expected_by
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
-from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_service, measure_system, wanted_groups
-from nomad_exporter.jobs.judge.states import JOB_STATES, Condition, JobState
-from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_causes, name_groups
+from nomad_exporter.jobs.judge.remedy import JobRemedy
+from nomad_exporter.jobs.judge.shortage import Shortage, has_counts, measure_shortage, wanted_groups
+from nomad_exporter.jobs.judge.states import JOB_STATES, RUNS_NOWHERE, SYSTEM_JOB_SEQUEL, Condition, JobState
+from nomad_exporter.jobs.judge.texts import describe_disconnected, describe_queued, join_fragments, name_groups
+from nomad_exporter.jobs.judge.troubles import (
+    crash_loops,
+    diagnose_loops,
+    failed_starts,
+    mention_new_version,
+    most_telling,
+    next_change,
+    troubles_of,
+    why_disconnected,
+    why_queued,
+)
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus, Job, JobKind
+from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
 _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
     DeploymentStatus.RUNNING: JobState.DEPLOYING,
@@ -26,8 +41,8 @@ _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
 }
 
 _NOT_MONITORED: Mapping[JobKind, str] = {
-    JobKind.SERVICE: "deployments are not monitored",
-    JobKind.SYSTEM: "failures on single nodes are not monitored",
+    JobKind.SERVICE: "tasks and deployments are not monitored",
+    JobKind.SYSTEM: "tasks and failures on single nodes are not monitored",
 }
 """What a job that seems to run well may hide from a token without ``read-job``."""
 
@@ -36,6 +51,8 @@ _SYSTEM_JOB_ADVICE = (
     "Otherwise, compare the job's datacenters, node pool and constraints with the clients."
 )
 
+_PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
+
 
 @dataclass(frozen=True, slots=True)
 class _Case:
@@ -43,33 +60,41 @@ class _Case:
 
     job: Job
     shortage: Shortage
+    loops: list[Trouble]
+    failed_starts: list[Trouble]
     now: float
 
 
 def judge_service(job: Job, now: float) -> JobVerdict:
     """Judge a service or a system job that is not stopped."""
     if not has_counts(job):
-        return build_verdict(job.key, JobState.UNREAD, "allocations not read")
-    # Nomad calls such a job dead, just like a job that it has given up.
+        return build_verdict(job.key, Diagnosis(JobState.UNREAD), "allocations not read")
     if not wanted_groups(job):
-        return build_verdict(job.key, JobState.SCALED_TO_ZERO, "scaled to 0")
+        if any(group.is_drained for group in job.groups):
+            return build_verdict(job.key, Diagnosis(JobState.DRAINED, "its clients were drained"), "0 running")
+        # Nomad calls such a job dead, just like a job that it has given up.
+        return build_verdict(job.key, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
 
-    shortage = measure_system(job) if job.kind is JobKind.SYSTEM else measure_service(job)
-    state, cause, advice = _diagnose(_Case(job, shortage, now))
+    loops = crash_loops(job, now)
+    starts = failed_starts(job, now)
+    case = _Case(job, measure_shortage(job, loops, starts), loops, starts, now)
+    diagnosis = _diagnose(case)
+    about_version = mention_new_version(job, diagnosis.trouble)
     if job.deployment:
-        cause = join_causes(cause, describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now)))
+        about_version = describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now))
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
-    condition = shortage.condition if shortage.condition in JOB_STATES[state].conditions else None
-    return build_verdict(
+    condition = case.shortage.condition
+    verdict = build_verdict(
         job.key,
-        state,
-        shortage.finding,
-        cause,
-        condition=condition,
-        advice=advice,
+        diagnosis._replace(explanation=join_fragments(diagnosis.explanation, about_version)),
+        case.shortage.finding,
+        condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
-        valid_until=next_change(job.deployment, now),
+        valid_until=min(deployments.next_change(job.deployment, now), next_change(job, now)),
     )
+    if _is_mended_by_promotion(case):
+        return replace(verdict, next_step=JobRemedy(JobState.AWAITING_PROMOTION, job.key, _PROMOTION_ADVICE))
+    return verdict
 
 
 def _diagnose(case: _Case) -> Diagnosis:
@@ -85,7 +110,8 @@ def _given_up(case: _Case) -> Diagnosis | None:
     is_anything_left = any(group.running or group.starting or group.disconnected for group in job.groups)
     if job.status != "dead" or is_anything_left:
         return None
-    return Diagnosis(JobState.GIVEN_UP, "Nomad has given up")
+    trouble = most_telling(troubles_of(job, wanted_groups(job)))
+    return Diagnosis(JobState.GIVEN_UP, join_fragments(describe_trouble(trouble), "Nomad has given up"), trouble)
 
 
 def _unplaceable(case: _Case) -> Diagnosis | None:
@@ -97,13 +123,25 @@ def _unplaceable(case: _Case) -> Diagnosis | None:
     queued = [group for group in suspects if group.queued]
     if not queued:
         return None
-    return Diagnosis(JobState.UNPLACEABLE, join_causes(describe_queued(job, queued), _mention_disconnected(job)))
+    trouble = why_queued(job, queued)
+    explanation = join_fragments(describe_trouble(trouble), describe_queued(job, queued), _mention_disconnected(job))
+    return Diagnosis(JobState.UNPLACEABLE, explanation, trouble)
 
 
 def _disconnected(case: _Case) -> Diagnosis | None:
-    if not any(group.disconnected for group in case.shortage.groups):
+    groups = [group for group in case.shortage.groups if group.disconnected]
+    if not groups:
         return None
-    return Diagnosis(JobState.DISCONNECTED, _mention_disconnected(case.job))
+    trouble = why_disconnected(groups)
+    explanation = join_fragments(_mention_disconnected(case.job), describe_trouble(trouble))
+    return Diagnosis(JobState.DISCONNECTED, explanation, trouble)
+
+
+def _crash_looping(case: _Case) -> Diagnosis | None:
+    if not case.loops:
+        return None
+    diagnosis = diagnose_loops(case.loops)
+    return diagnosis._replace(explanation=join_fragments(diagnosis.explanation, _mention_missing_nodes(case.job)))
 
 
 def _broken_deployment(case: _Case) -> Diagnosis | None:
@@ -111,10 +149,21 @@ def _broken_deployment(case: _Case) -> Diagnosis | None:
     if deployment is None:
         return None
     if deployment.status is DeploymentStatus.FAILED:
-        return Diagnosis(JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(case.job))
+        return _with_cause(case, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(case.job))
     if is_stuck(deployment, case.now):
-        return Diagnosis(JobState.DEPLOYMENT_STUCK, _mention_missing_nodes(case.job))
+        return _with_cause(case, JobState.DEPLOYMENT_STUCK, _mention_missing_nodes(case.job))
     return None
+
+
+def _not_starting(case: _Case) -> Diagnosis | None:
+    troubles = case.failed_starts
+    if case.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(case):
+        # The job's own deadlines say how long a new allocation may take. But no deadline brings a missing secret.
+        troubles = [trouble for trouble in troubles if trouble.cause is Cause.TEMPLATE_WAITING]
+    trouble = most_telling(troubles)
+    if trouble is None:
+        return None
+    return Diagnosis(JobState.NOT_STARTING, describe_trouble(trouble) or "an allocation does not start", trouble)
 
 
 def _unhealthy(case: _Case) -> Diagnosis | None:
@@ -123,38 +172,61 @@ def _unhealthy(case: _Case) -> Diagnosis | None:
     if job.deployment or not groups:
         return None
     allocations = format_count(sum(group.unhealthy for group in groups), "allocation")
-    return Diagnosis(JobState.UNHEALTHY, f"{allocations}{name_groups(job, groups)} did not become healthy")
+    unhealthy = most_telling(trouble for trouble in troubles_of(job, groups) if trouble.cause is Cause.UNHEALTHY)
+    trouble = unhealthy or Trouble(cause=Cause.UNHEALTHY, group=groups[0].name)
+    return Diagnosis(JobState.UNHEALTHY, f"{allocations}{name_groups(job, groups)} did not become healthy", trouble)
 
 
 def _runs_nowhere(case: _Case) -> Diagnosis | None:
     if case.shortage.condition is Condition.STARTING:
-        return Diagnosis(JobState.STARTING, _mention_starting(case.shortage))
+        return _with_cause(case, JobState.STARTING, _mention_starting(case.shortage))
     if case.shortage.condition is not Condition.DOWN:
         return None
     if case.job.kind is JobKind.SERVICE:
-        return Diagnosis(JobState.NOT_RUNNING, "no allocation is starting")
-    cause = _mention_missing_nodes(case.job) or "no client matches the job, or its allocations have failed"
-    return Diagnosis(JobState.NOT_RUNNING, cause, _SYSTEM_JOB_ADVICE)
+        return _with_cause(case, JobState.NOT_RUNNING, "no allocation is starting")
+    return _system_job_runs_nowhere(case)
+
+
+def _system_job_runs_nowhere(case: _Case) -> Diagnosis:
+    job = case.job
+    diagnosis = _with_cause(case, JobState.NOT_RUNNING, _mention_missing_nodes(job))
+    trouble = diagnosis.trouble
+    if trouble and trouble.cause in EVICTIONS:
+        return diagnosis
+    if trouble and CAUSES[trouble.cause].advice:
+        return diagnosis._replace(advice=f"{CAUSES[trouble.cause].advice} {SYSTEM_JOB_SEQUEL}")
+    if job.is_read and job.has_details and not job.has_failures and not job.missing_nodes:
+        no_match = Trouble(cause=Cause.NO_MATCH, group=case.shortage.groups[0].name)
+        return Diagnosis(JobState.NOT_RUNNING, CAUSES[Cause.NO_MATCH].text, no_match)
+    explanation = diagnosis.explanation or "no client matches the job, or its allocations have failed"
+    return Diagnosis(JobState.NOT_RUNNING, explanation, trouble, _SYSTEM_JOB_ADVICE)
 
 
 def _missing_on_node(case: _Case) -> Diagnosis | None:
-    if not case.job.missing_nodes:
+    job = case.job
+    if not job.missing_nodes:
         return None
-    return Diagnosis(JobState.MISSING_ON_NODE, _mention_missing_nodes(case.job))
+    troubles = troubles_of(job, job.groups)
+    failures = [trouble for trouble in troubles if trouble.phase is Phase.GONE and trouble.cause not in EVICTIONS]
+    trouble = most_telling(failure for failure in failures if failure.origin.node_name in job.missing_nodes)
+    explanation = join_fragments(_mention_missing_nodes(job), describe_trouble(trouble))
+    return Diagnosis(JobState.MISSING_ON_NODE, explanation, trouble)
 
 
 def _partly_running(case: _Case) -> Diagnosis | None:
     if case.shortage.condition is Condition.OK or _is_rolling_update(case):
         return None
     state = JobState.REPLACING if case.shortage.is_being_replaced else JobState.PARTLY_RUNNING
-    return Diagnosis(state, _mention_starting(case.shortage))
+    return _with_cause(case, state, join_fragments(_mention_starting(case.shortage), _mention_canaries(case.shortage)))
 
 
 _RULES: tuple[Callable[[_Case], Diagnosis | None], ...] = (
     _given_up,
     _unplaceable,
     _disconnected,
+    _crash_looping,
     _broken_deployment,
+    _not_starting,
     _unhealthy,
     _runs_nowhere,
     _missing_on_node,
@@ -167,7 +239,28 @@ def _running(job: Job) -> Diagnosis:
     """Return the state of a job that has no fault."""
     state = _HARMLESS_DEPLOYMENTS[job.deployment.status] if job.deployment else JobState.RUNNING
     not_monitored = "" if job.has_details else _NOT_MONITORED[job.kind]
-    return Diagnosis(state, join_causes(_mention_disconnected(job), not_monitored))
+    return Diagnosis(state, join_fragments(_mention_disconnected(job), not_monitored))
+
+
+def _with_cause(case: _Case, state: JobState, symptom: str) -> Diagnosis:
+    """Return a state with the trouble that best explains it."""
+    troubles = troubles_of(case.job, case.shortage.groups or case.job.groups)
+    # A task that has recovered from its loop is the cause of nothing, except of the deployment that it has spoiled.
+    if state not in (JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK):
+        troubles = [trouble for trouble in troubles if trouble.phase is not Phase.RUNNING]
+    if state in (JobState.STARTING, JobState.REPLACING):
+        troubles = [trouble for trouble in troubles if trouble.phase is Phase.STARTING]
+    trouble = most_telling(troubles)
+    return Diagnosis(state, join_fragments(symptom, describe_trouble(trouble)), trouble)
+
+
+def _is_mended_by_promotion(case: _Case) -> bool:
+    """Return whether healthy canaries wait to replace the allocations that are missing."""
+    deployment = case.job.deployment
+    if deployment is None or deployment.status is not DeploymentStatus.AWAITING_PROMOTION:
+        return False
+    groups = case.shortage.groups
+    return bool(groups) and all(group.canaries and not group.running for group in groups)
 
 
 def _is_rolling_update(case: _Case) -> bool:
@@ -187,6 +280,13 @@ def _is_rolling_update(case: _Case) -> bool:
 def _mention_starting(shortage: Shortage) -> str:
     starting = sum(group.starting for group in shortage.groups)
     return f"{starting} starting or restarting" if starting else ""
+
+
+def _mention_canaries(shortage: Shortage) -> str:
+    canaries = sum(group.canaries for group in shortage.groups)
+    if not canaries:
+        return ""
+    return "1 canary runs" if canaries == 1 else f"{canaries} canaries run"
 
 
 def _mention_disconnected(job: Job) -> str:

@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from nomad_exporter.base.text import format_list
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.texts import name_groups
+from nomad_exporter.jobs.read.evidence import without_loops
 from nomad_exporter.jobs.read.model import Group, Job, JobKind
+from nomad_exporter.jobs.read.troubles import Trouble
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +24,7 @@ class Shortage:
 
     @property
     def is_being_replaced(self) -> bool:
-        """Whether an allocation is starting for each missing allocation of a service."""
+        """Whether an allocation is starting for each missing allocation."""
         return all(_running(group) + group.starting >= (group.wanted or 0) for group in self.groups)
 
 
@@ -34,30 +36,47 @@ def has_counts(job: Job) -> bool:
 
 
 def wanted_groups(job: Job) -> list[Group]:
-    """Return the task groups that are not scaled to 0."""
-    return [group for group in job.groups if group.wanted != 0]
+    """Return the task groups that are neither scaled to 0 nor drained."""
+    return [group for group in job.groups if group.wanted != 0 and not group.is_drained]
 
 
-def measure_service(job: Job) -> Shortage:
-    """Return what a service lacks. Its counts must have been read."""
-    groups = wanted_groups(job)
+def measure_shortage(job: Job, loops: Sequence[Trouble], failed_starts: Sequence[Trouble]) -> Shortage:
+    """Return what a job lacks. Its counts must have been read.
+
+    An allocation with one of the ``loops`` counts neither as running nor as starting, so the result does not alternate.
+    """
+    groups = [without_loops(group, loops) for group in wanted_groups(job)]
+    verb = "running" if all(loop.is_canary for loop in loops) else "running steadily"
+    if job.kind is JobKind.SERVICE:
+        return _of_service(job, groups, verb)
+    # A system job starts on every new client. Only its allocations can tell such a start from a loop.
+    troubled = {trouble.group for trouble in (*loops, *failed_starts) if not trouble.is_canary}
+    if not job.has_details:
+        troubled = {group.name for group in groups if group.starting}
+    return _of_system_job(job, groups, troubled, verb)
+
+
+def _of_service(job: Job, groups: Sequence[Group], verb: str) -> Shortage:
     short = [group for group in groups if _running(group) < (group.wanted or 0)]
     if not short:
-        return Shortage(Condition.OK, (), _count_against_wanted(groups))
+        return Shortage(Condition.OK, (), _count_against_wanted(groups, verb))
     short.sort(key=_running)  # The list in the finding is cut off, so groups that run nowhere come first.
-    counts = [_count_against_wanted([group]) + name_groups(job, [group]) for group in short]
+    counts = [_count_against_wanted([group], verb) + name_groups(job, [group]) for group in short]
     return Shortage(_condition(short), short, format_list(counts))
 
 
-def measure_system(job: Job) -> Shortage:
+def _of_system_job(job: Job, groups: Sequence[Group], troubled: set[str], verb: str) -> Shortage:
     """Return what a system job lacks. It has no wanted count, so only an allocation that Nomad knows can be missing."""
-    groups = wanted_groups(job)
-    short = [group for group in groups if not group.running or group.queued or group.disconnected]
+    short = [group for group in groups if _lacks_a_node(group) or group.name in troubled]
     nowhere = [group for group in groups if not group.running]
     if nowhere:
-        return Shortage(_condition(short), short, f"0 running{name_groups(job, nowhere)}")
+        return Shortage(_condition(short), short, f"0 {verb}{name_groups(job, nowhere)}")
     condition = Condition.DEGRADED if short or job.missing_nodes else Condition.OK
-    return Shortage(condition, short, f"{sum(map(_running, groups))} running")
+    return Shortage(condition, short, f"{sum(map(_running, groups))} {verb}")
+
+
+def _lacks_a_node(group: Group) -> bool:
+    return not group.running or bool(group.queued or group.disconnected)
 
 
 def _running(group: Group) -> int:
@@ -66,16 +85,15 @@ def _running(group: Group) -> int:
 
 def _condition(short: Sequence[Group]) -> Condition:
     """Return the condition of a job in which these groups lack allocations."""
-    if any(not group.running and not group.starting for group in short):
+    nowhere = [group for group in short if not group.running and not group.canaries]
+    if any(not group.starting for group in nowhere):
         return Condition.DOWN
-    if any(not group.running for group in short):
-        return Condition.STARTING
-    return Condition.DEGRADED
+    return Condition.STARTING if nowhere else Condition.DEGRADED
 
 
-def _count_against_wanted(groups: Sequence[Group]) -> str:
+def _count_against_wanted(groups: Sequence[Group], verb: str) -> str:
     running = sum(map(_running, groups))
     wanted = sum(group.wanted or 0 for group in groups)
     if running > wanted:
-        return f"{running} running, {wanted} wanted"
-    return f"{running} of {wanted} running"
+        return f"{running} {verb}, {wanted} wanted"
+    return f"{running} of {wanted} {verb}"

@@ -11,7 +11,7 @@ class Condition(StrEnum):
     """How much of a job is affected, the worst first. The value is the label ``condition`` of ``nomad_job_state``."""
 
     DOWN = "down"
-    """A task group of a service or system job should run, and has no running and no starting allocation."""
+    """A task group of a service or system job should run, and has no allocation that runs steadily or starts."""
     STARTING = "starting"
     """Such a task group has no running allocation, but an allocation is starting."""
     DEGRADED = "degraded"
@@ -24,7 +24,10 @@ class Condition(StrEnum):
 
 
 RUNS_NOWHERE = frozenset({Condition.DOWN, Condition.STARTING})
-"""The conditions in which a task group runs nowhere. A job that keeps crashing alternates between them."""
+"""The conditions in which a task group runs nowhere. A job can alternate between them."""
+
+BROKEN = frozenset({Condition.DOWN, Condition.STARTING, Condition.DEGRADED, Condition.FAULTY})
+"""The conditions in which a job has a cause."""
 
 
 class JobState(StrEnum):
@@ -37,6 +40,7 @@ class JobState(StrEnum):
     ROLLED_BACK = "rolled_back"
     STOPPED = "stopped"
     SCALED_TO_ZERO = "scaled_to_zero"
+    DRAINED = "drained"
     SUCCEEDED = "succeeded"
     ENDED = "ended"
     SCHEDULED = "scheduled"
@@ -46,6 +50,8 @@ class JobState(StrEnum):
     GIVEN_UP = "given_up"
     UNPLACEABLE = "unplaceable"
     DISCONNECTED = "disconnected"
+    CRASH_LOOPING = "crash_looping"
+    NOT_STARTING = "not_starting"
     NOT_RUNNING = "not_running"
     STARTING = "starting"
     PARTLY_RUNNING = "partly_running"
@@ -55,6 +61,7 @@ class JobState(StrEnum):
     DEPLOYMENT_STUCK = "deployment_stuck"
     DEPLOYMENT_FAILED = "deployment_failed"
     FAILED = "failed"
+    INTERRUPTED = "interrupted"
     OVERDUE = "overdue"
     RUN_HANGS = "run_hangs"
 
@@ -70,7 +77,11 @@ class StateRow:
     meaning: str
     advice: str = ""
     """The advice of the remedy, as ``JobRemedy.advice`` describes it. Empty if there is nothing to do."""
+    sequel: str = ""
+    """What follows the advice about a known cause, which then takes the place of ``advice``."""
 
+
+SYSTEM_JOB_SEQUEL = "Then run the job again, because Nomad does not reschedule system jobs."
 
 _OK = (Condition.OK,)
 _DOWN = (Condition.DOWN,)
@@ -107,6 +118,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
     JobState.SCALED_TO_ZERO: StateRow(_OK, "The count of every task group is 0."),
+    JobState.DRAINED: StateRow(_OK, "A system job runs nowhere, because all its clients were drained."),
     JobState.SUCCEEDED: StateRow(_OK, "A batch job has succeeded, or the last finished run of a periodic job has."),
     JobState.ENDED: StateRow(
         _OK,
@@ -117,22 +129,37 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _OK, "No result of a periodic job is known. No run has ended yet, or Nomad has collected the runs as garbage."
     ),
     JobState.DISABLED: StateRow(_OK, "The schedule of a periodic job is switched off."),
-    JobState.PARAMETERIZED: StateRow(_OK, "The job runs only when it is dispatched. Its runs are not judged."),
+    JobState.PARAMETERIZED: StateRow(_OK, "The job runs only when it is dispatched, and its runs show no fault."),
     JobState.GIVEN_UP: StateRow(
         _DOWN,
         "A service runs nowhere, and Nomad does not replace its allocations any more.",
         "The job does not recover by itself. Find out why its allocations ended, fix the cause, and run the job again.",
+        "Then run the job again, because it does not recover by itself.",
     ),
     JobState.UNPLACEABLE: StateRow(
         _BY_COUNTS,
         "Nomad finds no client for an allocation. A batch job or a run has this state only while nothing else of "
-        "that task group runs or starts.",
+        "that task group runs or starts. A sysbatch job or its run also has this state if it has ended without a "
+        "client.",
         "Add or free a suitable client, or change what the job asks for. Nomad then places the allocations by itself.",
+        "Nomad then places the allocations by itself.",
     ),
     JobState.DISCONNECTED: StateRow(
         _BY_COUNTS,
         "Allocations are on a disconnected client, and no replacement runs. They may still run there.",
         "The allocations may still run. Find their client among the job's allocations, and check its network first.",
+    ),
+    JobState.CRASH_LOOPING: StateRow(
+        _BY_COUNTS,
+        "A task or a sidecar has failed at least twice, and has not run well since. The state also lasts through the "
+        "moments in which the task runs.",
+        "Read the events of the allocation, and the log of the task that fails.",
+    ),
+    JobState.NOT_STARTING: StateRow(
+        _BY_COUNTS,
+        "An allocation has waited too long for its start: one minute for a template, two minutes for a prestart task, "
+        "or five minutes for anything else.",
+        "Read the events of the allocation. A download may be slow, or a volume may be in use.",
     ),
     JobState.NOT_RUNNING: StateRow(
         _DOWN,
@@ -152,7 +179,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.REPLACING: StateRow(
         _DEGRADED,
-        "A service runs fewer allocations than it should, and all missing allocations are starting, as in a drain.",
+        "A service runs fewer allocations than it should, and all missing allocations are starting, as in a drain. "
+        "Without read-job, so does a system job that is starting on a node.",
         "If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
     ),
     JobState.MISSING_ON_NODE: StateRow(
@@ -160,6 +188,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "The allocation of a system job has failed on a node, and was not replaced.",
         "Nomad does not reschedule system jobs. Find out why the allocation failed, fix the cause, and run the job "
         "again.",
+        SYSTEM_JOB_SEQUEL,
     ),
     JobState.UNHEALTHY: StateRow(
         _BY_COUNTS,
@@ -172,17 +201,27 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "A deployment has not changed for its progress_deadline plus two minutes, or for twelve minutes if it has no "
         "deadline.",
         "Find out what the deployment waits for. If it cannot succeed, end it ({fail}).",
+        "If the deployment cannot succeed, end it ({fail}).",
     ),
     JobState.DEPLOYMENT_FAILED: StateRow(
         _BY_COUNTS,
         "A deployment has failed. Either Nomad has not reverted the job, or the restored version has canaries that "
         "wait for promotion.",
         "Nomad does not continue the deployment. Submit a fixed version, or revert the job to a stable version.",
+        "Then submit a fixed version, or revert the job to a stable version. Nomad does not continue the deployment.",
     ),
     JobState.FAILED: StateRow(
         _FAULTY,
-        "A batch job has failed, or a run of a periodic job has failed and no later run has succeeded.",
+        "A batch job has failed, or a run of a periodic or parameterized job has failed and no later run has "
+        "succeeded.",
         "Read the logs of the failed allocation before Nomad collects it as garbage.",
+    ),
+    JobState.INTERRUPTED: StateRow(
+        _FAULTY,
+        "Nomad has stopped a batch job or a run before its work was done, as at the deadline of a drain. No later run "
+        "has succeeded.",
+        "Find out why the allocation was stopped. If its work is still needed, run the job again.",
+        "If the work is still needed, run the job again.",
     ),
     JobState.OVERDUE: StateRow(
         _FAULTY,

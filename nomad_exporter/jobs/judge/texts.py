@@ -3,25 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from nomad_exporter.base.text import MAX_KNOWN, format_count, format_list, printable
+from nomad_exporter.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
 from nomad_exporter.jobs.read.model import Group, Job, PlacementReason
-
-PLACEMENT_CAUSES: Mapping[PlacementReason, str] = {
-    PlacementReason.CPU: "no suitable client has enough free CPU",
-    PlacementReason.MEMORY: "no suitable client has enough free memory",
-    PlacementReason.DISK: "no suitable client has enough free disk space",
-    PlacementReason.NETWORK: "no suitable client has the network or the free ports",
-    PlacementReason.DEVICE: "no suitable client has the devices available",
-    PlacementReason.QUOTA: "the quota of the namespace is used up",
-    PlacementReason.DRIVER: "no client has a healthy task driver for the job",
-    PlacementReason.VOLUME: "no client can provide the volumes",
-    PlacementReason.CONSTRAINT: "no available client meets the constraints",
-    PlacementReason.NO_NODES: "no client is available in the job's datacenters and node pool",
-    PlacementReason.UNKNOWN: "the reason is not known",
-}
-"""Why Nomad finds no client, as a fragment."""
 
 
 def format_time(timestamp: float) -> str:
@@ -29,9 +15,9 @@ def format_time(timestamp: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(timestamp))
 
 
-def join_causes(*causes: str) -> str:
+def join_fragments(*fragments: str) -> str:
     """Join the fragments that are not empty."""
-    return "; ".join(cause for cause in causes if cause)
+    return "; ".join(fragment for fragment in fragments if fragment)
 
 
 def name_namespaces(names: Sequence[str]) -> str:
@@ -58,7 +44,7 @@ def describe_queued(job: Job, groups: Sequence[Group]) -> str:
 def _placement_cause(job: Job, group: Group) -> str:
     if group.placement_reason is None and not job.has_details:
         return "the reason needs the capability read-job"
-    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
+    return CAUSES[PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]].text
 
 
 def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:

@@ -10,11 +10,12 @@ from dataclasses import dataclass
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.judge.remedy import JobRemedy
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.texts import join_causes
+from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs
+from nomad_exporter.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.reports.remedy import Remedy
 
-IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DISABLED})
+IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DRAINED, JobState.DISABLED})
 """The states of a job that does not run because somebody has decided so."""
 
 _RANKS = {condition: rank for rank, condition in enumerate(Condition)}
@@ -28,8 +29,10 @@ class JobVerdict:
     condition: Condition
     finding: str
     """What was measured, as a fragment without the job's name: ``0 of 2 running``."""
-    cause: str = ""
+    explanation: str = ""
     """Why that is so, as a fragment: ``Nomad has given up``. Empty if there is nothing to add."""
+    trouble: Trouble | None = None
+    """The cause of a broken job, with the task that it concerns. None if the job is not broken."""
     next_step: JobRemedy | None = None
     """What to do. None if there is nothing to do."""
     due: float | None = None
@@ -43,9 +46,14 @@ class JobVerdict:
         return self.condition is Condition.OK
 
     @property
+    def cause(self) -> Cause | None:
+        """Why the job is broken, or None if it is not broken."""
+        return self.trouble.cause if self.trouble else None
+
+    @property
     def summary(self) -> str:
-        """The finding and the cause, as a fragment: ``0 of 2 running; Nomad has given up``."""
-        return join_causes(self.finding, self.cause)
+        """The finding and its explanation, as a fragment: ``0 of 2 running; Nomad has given up``."""
+        return join_fragments(self.finding, self.explanation)
 
     def remedy_in(self, region: str) -> Remedy | None:
         """Return what to do about the job in this ``region``, or None if there is nothing to do."""

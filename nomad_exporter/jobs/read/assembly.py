@@ -1,36 +1,21 @@
 """Joins the answers of all endpoints into one ``Job`` for each listed job.
 
-Nomad's garbage collection deletes finished periodic runs and failed deployments. So these results, and nothing else,
-are carried over from the previous read.
+Nomad's garbage collection deletes finished runs and failed deployments. So these results, and nothing else, are
+carried over from the previous read.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from nomad_exporter.jobs.read.details import Details
-from nomad_exporter.jobs.read.endpoints.fields import shown
-from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob, Summary
-from nomad_exporter.jobs.read.endpoints.scale import GroupScale, Scale
-from nomad_exporter.jobs.read.model import Group, Job, JobKey, JobKind, PlacementReason
-from nomad_exporter.jobs.read.outcomes import has_mixed_results, outcome_of
-from nomad_exporter.jobs.read.runs import Earlier, sum_up_runs
-from nomad_exporter.jobs.read.topics import JobFacts, may_miss_nodes, runs_that_need_ending
-
-_NO_ALLOCATIONS = Summary()
-
-
-@dataclass(frozen=True, slots=True)
-class Answers:
-    """The answers of all endpoints in one read."""
-
-    job_list: JobList
-    details: Details
-    facts: JobFacts
-    eligible_nodes: frozenset[str] | None
+from nomad_exporter.jobs.read.answers import Answers
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.groups import batch_groups, counted_groups, missing_nodes, uncounted_groups
+from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Runs
+from nomad_exporter.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +28,7 @@ class Memory:
 
 def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Job]:
     """Return the jobs at the Unix time ``now``. A job or a mapping that has not changed stays the same object."""
-    if before.answers and not _has_changed(before.answers, answers):
+    if before.answers and not answers.differs_from(before.answers):
         return before.jobs
     jobs = {}
     for key, listed in answers.job_list.jobs.items():
@@ -60,163 +45,98 @@ def assemble(answers: Answers, before: Memory, now: float) -> Mapping[JobKey, Jo
     return jobs
 
 
-def _has_changed(old: Answers, new: Answers) -> bool:
-    return (
-        new.job_list is not old.job_list
-        or new.facts.has_changed
-        or new.eligible_nodes != old.eligible_nodes
-        or new.details.deployments is not old.details.deployments
-        or new.details.placement_reasons != old.details.placement_reasons
-        or new.details.access.keys() != old.details.access.keys()
-    )
-
-
 def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: float) -> Job:
     namespace = listed.key.namespace
+    has_details = answers.details.covers(namespace)
+    lacks_evidence = has_details and not listed.is_stopped and not answers.has_evidence(listed)
     job = Job(
         key=listed.key,
         kind=listed.kind,
         type=listed.type,
         status=listed.status,
         is_stopped=listed.is_stopped,
+        submitted=0.0 if listed.spec_index == listed.create_index else listed.submitted,
+        has_failures=listed.has_failures,
         node_pool=listed.node_pool,
         meta=listed.meta,
         # Until the access to its namespace is checked, the job may have a failed deployment that was not read.
-        is_read=namespace in answers.details.access,
-        has_details=answers.details.covers(namespace),
+        is_read=namespace in answers.details.access and not lacks_evidence,
+        has_details=has_details,
     )
     match listed.kind:
-        case JobKind.SERVICE:
+        case JobKind.SERVICE | JobKind.SYSTEM:
             return _with_counts(job, listed, answers)
-        case JobKind.SYSTEM:
-            return _with_missing_nodes(_with_counts(job, listed, answers), listed, answers)
         case JobKind.BATCH:
-            return _with_outcome(job, listed, answers)
+            return _with_ending(job, listed, answers)
         case JobKind.PERIODIC:
-            return _with_runs(job, listed, answers, _earlier(listed, before), now)
+            return _with_scheduled_runs(job, listed, answers, _earlier(listed, before), now)
         case JobKind.PARAMETERIZED:
-            return job
+            return _with_dispatched_runs(job, listed, answers, _earlier(listed, before))
 
 
 def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     """Return a service or a system job with its groups and its deployment."""
     scale = answers.facts.scales.of(listed)
     if scale is None:
-        groups = tuple(replace(_group(name, [listed], answers), running=None) for name in sorted(listed.summaries))
-        return replace(job, groups=groups, is_read=False)
-    groups = tuple(
-        replace(
-            _group(name, [listed], answers),
-            wanted=_wanted(job.kind, counts.desired),
-            running=counts.running,
-            unhealthy=counts.unhealthy,
-        )
-        for name, counts in _expected_groups(listed, scale)
-    )
+        return replace(job, groups=uncounted_groups(listed, answers), is_read=False)
     deployment = answers.details.deployments.of(listed) if job.has_details else None
-    return replace(job, groups=groups, deployment=deployment)
-
-
-def _expected_groups(listed: ListedJob, scale: Scale) -> list[tuple[str, GroupScale]]:
-    """Return the counts of the groups that should run, with their names."""
-    # The names come from the counts, because the summaries keep groups that the job no longer has.
-    groups = sorted(scale.groups.items())
-    if listed.kind is not JobKind.SYSTEM or not any(counts.running for _, counts in groups):
-        return groups
-    # A system job can have a group for a kind of client that the cluster lacks, such as Windows.
-    never_placed = {name for name, summary in listed.summaries.items() if summary == _NO_ALLOCATIONS}
-    return [(name, counts) for name, counts in groups if counts.running or name not in never_placed]
-
-
-def _wanted(kind: JobKind, desired: int) -> int | None:
-    # The count of a system job is for each node, and only Nomad's scheduler knows the number of suitable nodes.
-    if kind is JobKind.SYSTEM and desired > 0:
-        return None
-    return desired
-
-
-def _with_missing_nodes(job: Job, listed: ListedJob, answers: Answers) -> Job:
-    if not job.has_details or job.is_stopped:
+    job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
+    if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job
-    if not may_miss_nodes(listed):
-        return replace(job, missing_nodes=())
-    failed_on = answers.facts.missing_nodes.of(listed)
-    if failed_on is None:
-        return replace(job, is_read=False)
-    # A failed allocation stays as it is when its node is drained or removed.
-    eligible = answers.eligible_nodes
-    names = [name for node_id, name in failed_on.items() if eligible is None or node_id in eligible]
-    return replace(job, missing_nodes=tuple(sorted(names)))
+    nodes = missing_nodes(listed, answers)
+    return replace(job, missing_nodes=nodes) if nodes or job.is_read else job
 
 
-def _with_outcome(job: Job, listed: ListedJob, answers: Answers) -> Job:
-    ending = answers.facts.endings.of(listed)
-    lacks_ending = job.has_details and has_mixed_results(listed) and ending is None
+def _with_ending(job: Job, listed: ListedJob, answers: Answers) -> Job:
+    allocations = answers.facts.allocations if job.has_details else None
+    return replace(job, groups=batch_groups([listed], answers), ending=ending_by_facts(listed, allocations))
+
+
+def _with_scheduled_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
+    runs = answers.run_lists.of(listed)
+    specification = answers.facts.specifications.of(listed)
+    schedule = specification.schedule if specification else None
+    lacks_schedule = job.has_details and not job.is_stopped and schedule is None
+    allocations = answers.facts.allocations if job.has_details else None
+    blocks_launches = schedule is not None and schedule.prohibits_overlap
     return replace(
         job,
-        groups=tuple(_group(name, [listed], answers) for name in sorted(listed.summaries)),
-        outcome=outcome_of(listed, ending),
-        is_read=job.is_read and not lacks_ending,
-    )
-
-
-def _with_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
-    runs = answers.job_list.runs.get(listed.key, ())
-    active_by_group = _by_group(run for run in runs if not run.has_ended)
-    schedule = answers.facts.schedules.of(listed)
-    endings = answers.facts.endings
-    needs_details = job.has_details and not job.is_stopped
-    lacks_ending = any(endings.of(run) is None for run in runs_that_need_ending(runs, schedule))
-    lacks_details = needs_details and (schedule is None or lacks_ending)
-    return replace(
-        job,
-        groups=tuple(_group(name, active_by_group[name], answers) for name in sorted(active_by_group)),
-        runs=sum_up_runs(listed, runs, endings, earlier, now),
+        groups=batch_groups((run for run in runs if not run.has_ended), answers),
+        runs=sum_up_runs(listed, runs, allocations, earlier, now, blocks_launches=blocks_launches),
         schedule=schedule,
-        is_read=job.is_read and not lacks_details,
+        is_read=job.is_read and not lacks_schedule,
     )
 
 
-def _by_group(runs: Iterable[ListedJob]) -> Mapping[str, Sequence[ListedJob]]:
-    """Return the runs that have a task group, by the name of the group."""
-    by_group: dict[str, list[ListedJob]] = {}
-    for run in runs:
-        for name in run.summaries:
-            by_group.setdefault(name, []).append(run)
-    return by_group
+def _with_dispatched_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None) -> Job:
+    """Return a parameterized job with its runs. If it has several dispatched schedules, one that fails counts."""
+    allocations = answers.facts.allocations if job.has_details else None
+    if listed.has_schedule:
+        earlier = None  # The earlier result may be that of another dispatched schedule.
+    all_series = answers.run_lists.series_of(listed) or [()]
+    results = [sum_up_runs(listed, series, allocations, earlier, now=0.0) for series in all_series]
+    active = [run for run in answers.run_lists.of(listed) if not run.has_ended]
+    number = len(active) if listed.has_schedule else max(len(active), listed.active_launches)
+    return replace(
+        job,
+        groups=batch_groups(active, answers),
+        runs=replace(max(results, key=_importance), active=number),
+        is_read=job.is_read and answers.run_lists.is_read(listed),
+    )
+
+
+def _importance(runs: Runs) -> tuple[bool, float]:
+    return runs.is_failing, runs.last_launch or 0.0
 
 
 def _earlier(listed: ListedJob, before: Memory) -> Earlier | None:
-    """Return a periodic job as the previous read saw it. A job that was purged and registered again is a new job."""
+    """Return a job with runs as the previous read saw it, unless what was known then has been disproved."""
     old_job = before.jobs.get(listed.key)
     if before.answers is None or old_job is None or old_job.runs is None:
         return None
     old_listed = before.answers.job_list.jobs[listed.key]
-    if old_listed.create_index != listed.create_index:
+    is_new_job = old_listed.create_index != listed.create_index
+    is_restored = listed.summary_index < old_listed.summary_index or listed.spec_index < old_listed.spec_index
+    if is_new_job or is_restored:
         return None
     return Earlier(old_listed, old_job.runs)
-
-
-def _group(name: str, owners: Sequence[ListedJob], answers: Answers) -> Group:
-    """Return a group with the sums of the summaries of its ``owners``: one job, or the active runs of a job."""
-    running = 0
-    starting = 0
-    queued = 0
-    disconnected = 0
-    placement_reason: PlacementReason | None = None
-    for owner in owners:
-        summary = owner.summaries.get(name, _NO_ALLOCATIONS)
-        running += max(0, summary.running)
-        starting += max(0, summary.starting)
-        disconnected += max(0, summary.unknown)
-        if summary.queued > 0 and not owner.is_stopped:
-            queued += summary.queued
-            placement_reason = answers.details.placement_reasons.get((owner.key, name), placement_reason)
-    return Group(
-        name=shown(name),
-        running=running,
-        starting=starting,
-        queued=queued,
-        disconnected=disconnected,
-        placement_reason=placement_reason,
-    )

@@ -1,23 +1,33 @@
-"""The details that need ``read-job`` and are read for a whole region: deployments, and why placements fail."""
+"""What ``read-job`` shows about a whole region: deployments, restless allocations, and why placements fail."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from nomad_exporter.jobs.read.access import Access, check_access
 from nomad_exporter.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
-from nomad_exporter.jobs.read.endpoints.evaluations import PLACEMENT_REASONS, PlacementReasons
+from nomad_exporter.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.endpoints.restless import Restless, read_restless
+from nomad_exporter.jobs.read.model import JobKind
+from nomad_exporter.jobs.read.run_lists import RunLists
 from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure
 
 _DENIAL_REMEDY = (
     "Check that the file of --nomad.jobs-token-file has a token that exists, has not expired, and has the capability "
-    "read-job; see docs/jobs.md. Until then, deployments, schedules and reasons for failed placements are not "
-    "monitored."
+    "read-job; see docs/jobs.md. Until then, allocations, deployments, schedules and causes are not monitored."
 )
 
+MANY_RUNS = 200
+"""If more dispatched runs are active, the reason for a failed placement is read for only one run of each job."""
+
+MAX_SAMPLES = 20
+"""The maximum number of such runs, whose IDs are part of a URL."""
+
 _NO_DEPLOYMENTS = Deployments()
+_NO_RESTLESS = Restless()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,6 +37,7 @@ class Details:
     access: Mapping[str, Access] = field(default_factory=dict)
     """The access by namespace. A namespace is missing until it has been checked."""
     deployments: Deployments = _NO_DEPLOYMENTS
+    restless: Restless = _NO_RESTLESS
     placement_reasons: PlacementReasons = field(default_factory=dict)
     is_token_accepted: bool = False
     """Whether the token has ``read-job`` in any namespace."""
@@ -37,13 +48,14 @@ class Details:
 
 
 def read_details(
-    session: JobSession, namespaces: Collection[str], previous: Details, *, is_anything_queued: bool
+    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, previous: Details
 ) -> Details | Failure:
-    """Read the details about the jobs in these namespaces, as far as the token allows.
+    """Read the details about these jobs, as far as the token allows.
 
     If the token is at fault, return no details. If the deployments cannot be read for any other reason, return the
     failure, because a job with a failed deployment would otherwise look healthy.
     """
+    namespaces = sorted({job.key.namespace for job in jobs})
     index = session.get(DEPLOYMENTS_INDEX)
     if isinstance(index, Failure):
         if not is_token_at_fault(index):
@@ -57,8 +69,13 @@ def read_details(
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
         return deployments
-    placement_reasons = _read_placement_reasons(session) if is_anything_queued else {}
-    return Details(access=access, deployments=deployments, placement_reasons=placement_reasons, is_token_accepted=True)
+    return Details(
+        access=access,
+        deployments=deployments,
+        restless=_read_restless(session, granted, previous.restless),
+        placement_reasons=_read_placement_reasons(session, jobs, run_lists),
+        is_token_accepted=True,
+    )
 
 
 def _read_deployments(
@@ -71,9 +88,30 @@ def _read_deployments(
     return session.get(deployments_request(namespaces, previous, now))
 
 
-def _read_placement_reasons(session: JobSession) -> PlacementReasons:
+def _read_restless(session: JobSession, namespaces: frozenset[str], previous: Restless) -> Restless:
+    """Return the restless allocations. After a failure, the earlier list still shows where faults were."""
+    restless = read_restless(session, namespaces, previous)
+    if isinstance(restless, Failure):
+        session.report(restless)
+        return replace(previous, is_current=False)
+    return restless
+
+
+def _read_placement_reasons(session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists) -> PlacementReasons:
     """Return the reasons, or none after a failure. The counts alone still show that allocations are queued."""
-    reasons = session.get(PLACEMENT_REASONS)
+    is_anything_queued = False
+    samples = []
+    for job in jobs:
+        queued_runs = [run.id for run in run_lists.of(job) if run.is_queued]
+        is_anything_queued = is_anything_queued or job.is_queued or bool(queued_runs)
+        if job.kind is JobKind.PARAMETERIZED:
+            samples += queued_runs[:1]
+    if not is_anything_queued:
+        return {}
+    dispatched = sum(
+        job.active_launches for job in run_lists.job_list.jobs.values() if job.kind is JobKind.PARAMETERIZED
+    )
+    reasons = session.get(placement_reasons_request(samples[:MAX_SAMPLES] if dispatched > MANY_RUNS else None))
     if isinstance(reasons, Failure):
         session.report(reasons)
         return {}

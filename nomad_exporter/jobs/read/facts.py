@@ -1,14 +1,16 @@
 """The cache of the facts that take one request for each job. A fact is read again when its job changes.
 
 An answer is dropped as soon as the list shows that its job has changed. So if the new counts of a job cannot be read,
-the job has the state ``unread`` instead of outdated counts.
+the job has the state ``unread`` instead of outdated counts. A topic can keep such an answer aside, for the conclusions
+that an old answer still supports.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+import math
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
 from msgspec import Struct
@@ -25,7 +27,7 @@ MAX_UNSETTLED = 500
 """How many unsettled facts one read requests again. The limit leaves requests for the facts that have failed."""
 
 
-def _never(_value: Any, _seconds: float) -> bool:
+def _never(_job: ListedJob, _value: Any, _seconds: float) -> bool:
     return False
 
 
@@ -34,18 +36,20 @@ class Topic(Generic[T]):
     """A kind of fact about a job, and when such a fact must be read again."""
 
     request: Callable[[ListedJob], JobRequest[T]]
-    revision: Callable[[ListedJob], int]
-    """Returns the Raft index in the list of jobs that moves when the fact changes."""
-    is_unsettled: Callable[[T, float], bool] = _never
+    revision: Callable[[ListedJob], Hashable]
+    """Returns what changes when the fact changes, such as a Raft index. It may fall, as after a snapshot restore."""
+    is_unsettled: Callable[[ListedJob, T, float], bool] = _never
     """Returns whether a value may change without a new revision, given the seconds since its first read."""
     refreshes: int = 0
     """How many of the oldest facts each read requests again, in case they have changed without a new revision."""
+    keeps_outdated: bool = False
+    """Whether the answer about an earlier revision stays known until the new answer has been read."""
 
 
 class Fact(Struct, Generic[T], frozen=True, gc=False):
     """The answer about one revision of a job."""
 
-    revision: int
+    revision: Hashable
     value: T | None
     """None if the request has failed."""
     first_read: Instant
@@ -63,11 +67,20 @@ class Facts(Generic[T]):
     """Whether a value differs from the previous read."""
     requested: frozenset[JobKey] = frozenset()
     """The jobs about which this read has sent a request."""
+    outdated: Mapping[JobKey, Fact[T]] = field(default_factory=dict)
+    """The last answers about the jobs that had no current value when this read began."""
 
     def of(self, job: ListedJob) -> T | None:
         """Return the value for a job, or None if it was not read."""
         fact = self.by_job.get(job.key)
         return fact.value if fact else None
+
+    def last_known(self, job: ListedJob) -> T | None:
+        """Return the value for a job, or else the value for an earlier revision if the topic keeps such values."""
+        value = self.of(job)
+        if value is None and job.key in self.outdated:
+            return self.outdated[job.key].value
+        return value
 
 
 NO_FACTS: Facts[Any] = Facts({})
@@ -76,20 +89,30 @@ NO_FACTS: Facts[Any] = Facts({})
 def read_missing_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], previous: Facts[T]) -> Facts[T]:
     """Return the facts about these jobs. Request those that ``previous`` lacks, as far as the session allows."""
     kept = {}
+    outdated = {}
     missing = []
     for job in jobs:
         fact = previous.by_job.get(job.key)
         if fact is not None and fact.revision == topic.revision(job):
             kept[job.key] = fact
+            if fact.value is not None:
+                continue
         else:
             missing.append(job)
+        last_answer = fact if fact is not None and fact.value is not None else previous.outdated.get(job.key)
+        if topic.keeps_outdated and last_answer is not None:
+            outdated[job.key] = last_answer
 
-    def urgency(job: ListedJob) -> tuple[bool, bool]:
-        # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
+    def urgency(job: ListedJob) -> tuple[bool, bool, float]:
         is_running = any(summary.running > 0 for summary in job.summaries.values())
-        return job.key not in previous.by_job, is_running
+        if not topic.keeps_outdated:
+            # Jobs that have changed come before jobs that were never read, and broken jobs before jobs that run.
+            return job.key not in previous.by_job, is_running, 0.0
+        # A job in a crash loop changes all the time, so the oldest answer must come first.
+        old = outdated.get(job.key)
+        return old is not None, is_running and old is None, old.last_read.monotonic if old else -math.inf
 
-    known = Facts(kept, has_changed=len(kept) != len(previous.by_job))
+    known = Facts(kept, has_changed=len(kept) != len(previous.by_job), outdated=outdated)
     return _request(session, topic, sorted(missing, key=urgency), known)
 
 
@@ -108,7 +131,7 @@ def refresh_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob
             continue
         if fact.value is None:
             failed.append(job)
-        elif topic.is_unsettled(fact.value, session.began.since(fact.first_read)):
+        elif topic.is_unsettled(job, fact.value, session.began.since(fact.first_read)):
             unsettled.append(job)
         else:
             settled.append(job)
@@ -144,11 +167,12 @@ def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], kn
     allowed = facts
     if denied:
         allowed = {key: fact for key, fact in facts.items() if key.namespace not in denied}
+    outdated = {key: fact for key, fact in known.outdated.items() if key.namespace not in denied}
     has_changed = has_changed or len(allowed) != len(facts)
-    return Facts(allowed, frozenset(denied), has_changed, frozenset(requested))
+    return Facts(allowed, frozenset(denied), has_changed, frozenset(requested), outdated)
 
 
-def _after_request(old: Fact[T] | None, revision: int, outcome: T | Failure, now: Instant) -> Fact[T]:
+def _after_request(old: Fact[T] | None, revision: Hashable, outcome: T | Failure, now: Instant) -> Fact[T]:
     """Return the fact after a request. A failure keeps the ``old`` value, which is about the same revision."""
     first_read = old.first_read if old else now
     if isinstance(outcome, Failure):

@@ -6,6 +6,7 @@ jobs, and structs are small and quick to compare.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -13,6 +14,7 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
 
@@ -23,7 +25,7 @@ class Capability(StrEnum):
     READ_JOB_SCALING = "read-job-scaling"
     """Adds the wanted and the running allocations of services and system jobs."""
     READ_JOB = "read-job"
-    """Adds deployments, reasons for failed placements, schedules, and the allocations of system and batch jobs."""
+    """Adds allocations and their tasks, deployments, schedules, and reasons for failed placements."""
 
 
 class JobKey(NamedTuple):
@@ -64,13 +66,15 @@ class PlacementReason(StrEnum):
 
 
 class Group(Struct, frozen=True, kw_only=True, gc=False):
-    """The allocations of a task group. The group of a periodic job has the sums of the job's active runs."""
+    """The allocations of a task group. The group of a job with runs has the sums of its active runs."""
 
     name: str
     wanted: int | None = None
     """The group's count, even if the job is stopped. A system job has one only if it is scaled to 0."""
     running: int | None = None
-    """The running allocations, without canaries. None for a service or system job whose counts were not read."""
+    """The allocations whose main tasks and sidecars run, without canaries. None if the counts were not read."""
+    canaries: int = 0
+    """The canaries whose main tasks and sidecars run."""
     starting: int = 0
     """The allocations that have a client and do not run yet, or that wait for the restart of a task."""
     queued: int = 0
@@ -81,6 +85,10 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
+    troubles: tuple[Trouble, ...] = ()
+    """Why allocations do not work. An allocation that has ended stays here until something takes its place."""
+    is_drained: bool = False
+    """Whether the group of a system job runs nowhere only because its clients were drained."""
 
 
 class DeploymentStatus(StrEnum):
@@ -114,12 +122,28 @@ class Deployment(Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Outcome(StrEnum):
-    """How a batch job, or a run of a periodic job, has ended."""
+    """How a batch job, or a run, has ended."""
 
     SUCCESS = "success"
     FAILURE = "failure"
+    INTERRUPTED = "interrupted"
+    """Nomad has stopped an allocation before its work was done, and has not replaced it."""
+    UNPLACED = "unplaced"
+    """No client has matched a sysbatch job."""
     UNCLEAR = "unclear"
-    """The run was stopped, or it has both failed and completed allocations, which were not read."""
+    """The job was stopped, or it has both failed and completed allocations, which were not read."""
+
+
+UNSUCCESSFUL = frozenset({Outcome.FAILURE, Outcome.INTERRUPTED, Outcome.UNPLACED})
+"""The outcomes that are a fault, because work was left undone."""
+
+
+class Ending(Struct, frozen=True, gc=False):
+    """How a batch job or a run has ended."""
+
+    outcome: Outcome
+    trouble: Trouble | None = None
+    """Why it went wrong, if its allocations show that."""
 
 
 class Schedule(Struct, frozen=True, kw_only=True, gc=False):
@@ -133,7 +157,7 @@ class Schedule(Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Runs(Struct, frozen=True, kw_only=True, gc=False):
-    """The runs of a periodic job. A run is identified by the time of its launch.
+    """The runs of a periodic or parameterized job. A run is identified by the time of its launch.
 
     The newest launches stay known after Nomad has collected the runs as garbage.
     """
@@ -144,12 +168,20 @@ class Runs(Struct, frozen=True, kw_only=True, gc=False):
     last_launch: float | None = None
     last_success: float | None = None
     last_failure: float | None = None
+    """The newest run with one of the ``UNSUCCESSFUL`` outcomes."""
+    failure: Ending = Ending(Outcome.FAILURE)
+    """How the run of ``last_failure`` has ended."""
     last_unclear: float | None = None
     idle_since: float
     """A time after which certainly no run was launched. The next launch is the first that is due after this time.
 
     This is the newest launch, or a later time if launches may have been skipped or not seen until then.
     """
+
+    @property
+    def is_failing(self) -> bool:
+        """Whether a run was unsuccessful, and no later run has succeeded."""
+        return self.last_failure is not None and self.last_failure > (self.last_success or -math.inf)
 
 
 class Job(Struct, frozen=True, kw_only=True, gc=False):
@@ -162,6 +194,10 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     status: str
     """Nomad's status: ``pending``, ``running`` or ``dead``."""
     is_stopped: bool = False
+    submitted: float = 0.0
+    """When the newest version was submitted, if that is not the job's first version. Otherwise 0."""
+    has_failures: bool = False
+    """Whether an allocation of the job has ever failed or was lost."""
     node_pool: str = ""
     meta: tuple[tuple[str, str], ...] = ()
     """The chosen keys of the job's ``meta`` that have a value, with these values."""
@@ -176,10 +212,10 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     deployment: Deployment | None = None
     missing_nodes: tuple[str, ...] | None = None
     """The names of the nodes on which the allocation of a system job has failed and was not replaced."""
-    outcome: Outcome | None = None
+    ending: Ending | None = None
     """How a batch job has ended. None while it has not ended."""
     runs: Runs | None = None
-    """The runs of a periodic job."""
+    """The runs of a periodic or parameterized job."""
     schedule: Schedule | None = None
 
 

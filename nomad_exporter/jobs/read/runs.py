@@ -1,80 +1,119 @@
-"""Sums up the runs of a periodic job, and keeps their newest results after Nomad has collected the runs as garbage."""
+"""Sums up the runs of a job, and keeps their newest results after Nomad has collected the runs as garbage."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from nomad_exporter.jobs.read.endpoints.allocations import Ending
+from nomad_exporter.jobs.read.endpoints.allocations import Allocations
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.facts import Facts
-from nomad_exporter.jobs.read.model import Outcome, Runs
-from nomad_exporter.jobs.read.outcomes import launch_time, outcome_of
+from nomad_exporter.jobs.read.model import UNSUCCESSFUL, Ending, Outcome, Runs
+from nomad_exporter.jobs.read.outcomes import ending_of, launch_time
+
+_UNCLEAR = Ending(Outcome.UNCLEAR)
 
 
 class Earlier(NamedTuple):
-    """A periodic job at the previous read."""
+    """A job with runs at the previous read."""
 
     job: ListedJob
     runs: Runs
 
 
 def sum_up_runs(
-    job: ListedJob, runs: Sequence[ListedJob], endings: Facts[Ending], earlier: Earlier | None, now: float
+    job: ListedJob,
+    runs: Sequence[ListedJob],
+    allocations: Facts[Allocations] | None,
+    earlier: Earlier | None,
+    now: float,
+    *,
+    blocks_launches: bool = False,
 ) -> Runs:
-    """Return what the listed ``runs`` of a job and the ``earlier`` read show together, at the Unix time ``now``."""
-    outcomes = _remembered_outcomes(earlier)
+    """Return what the listed ``runs`` of a job and the ``earlier`` read show together, at the Unix time ``now``.
+
+    ``allocations`` is None if the token may not read them. ``blocks_launches`` says that Nomad launches no run while
+    another run is active.
+    """
+    endings = _remembered_endings(earlier)
     for run in runs:
         launch = launch_time(run)
-        outcome = outcome_of(run, endings.of(run))
-        # A result that was known does not become unclear when the run is stopped or its allocations are gone.
-        if outcome is not Outcome.UNCLEAR or launch not in outcomes:
-            outcomes[launch] = outcome
+        ending = ending_by_facts(run, allocations)
+        if _adds_to(ending, endings.get(launch)):
+            endings[launch] = ending
     active = [launch_time(run) for run in runs if not run.has_ended]
-    last_launch = max(outcomes, default=None)
+    last_launch = max(endings, default=None)
 
-    idle_times = [job.submitted, last_launch or 0.0, _end_of_newest_run(runs, endings)]
+    idle_times = [job.submitted, last_launch or 0.0]
+    if blocks_launches:
+        idle_times.append(_end_of_newest_run(runs, allocations))
     if earlier:
         idle_times.append(earlier.runs.idle_since)
     if _has_gap_in_history(job, runs, earlier):
         idle_times.append(now)
+    last_failure = _newest(endings, UNSUCCESSFUL)
+    failure = None if last_failure is None else endings[last_failure]
     return Runs(
         active=len(active),
         oldest_active=min(active, default=None),
         last_launch=last_launch,
-        last_success=_newest(outcomes, Outcome.SUCCESS),
-        last_failure=_newest(outcomes, Outcome.FAILURE),
-        last_unclear=_newest(outcomes, Outcome.UNCLEAR),
+        last_success=_newest(endings, {Outcome.SUCCESS}),
+        last_failure=last_failure,
+        failure=failure or Ending(Outcome.FAILURE),
+        last_unclear=_newest(endings, {Outcome.UNCLEAR}),
         idle_since=max(idle_times),
     )
 
 
-def _remembered_outcomes(earlier: Earlier | None) -> dict[float, Outcome | None]:
-    """Return the outcomes that the previous read knew, by the time of the launch."""
+def ending_by_facts(run: ListedJob, allocations: Facts[Allocations] | None) -> Ending | None:
+    """Return how a batch job or a run has ended. ``allocations`` is None if the token may not read them."""
+    if allocations is None:
+        return ending_of(run, None)
+    own = allocations.of(run)
+    ending = ending_of(run, own)
+    # Until the allocations are read, the run may have been killed, which must not end an earlier failure.
+    if own is None and ending and ending.outcome is Outcome.SUCCESS:
+        return _UNCLEAR
+    return ending
+
+
+def _adds_to(new: Ending | None, known: Ending | None) -> bool:
+    """Return whether an ending says more. A known result stays when the run is stopped or its allocations are gone."""
+    if new is None or known is None:
+        return True
+    if new.outcome is Outcome.UNCLEAR:
+        return False
+    has_same_evidence = new.trouble is not None or known.trouble is None
+    return has_same_evidence or (known.outcome is Outcome.FAILURE and new.outcome is Outcome.SUCCESS)
+
+
+def _remembered_endings(earlier: Earlier | None) -> dict[float, Ending | None]:
+    """Return the endings that the previous read knew, by the time of the launch."""
     if earlier is None:
         return {}
     runs = earlier.runs
     known = (
-        (runs.last_launch, Outcome.UNCLEAR),  # If this run was active and is gone now, nobody has seen its end.
-        (runs.last_unclear, Outcome.UNCLEAR),
-        (runs.last_failure, Outcome.FAILURE),
-        (runs.last_success, Outcome.SUCCESS),
+        (runs.last_launch, _UNCLEAR),  # If this run was active and is gone now, nobody has seen its end.
+        (runs.last_unclear, _UNCLEAR),
+        (runs.last_failure, runs.failure),
+        (runs.last_success, Ending(Outcome.SUCCESS)),
     )
-    return {launch: outcome for launch, outcome in known if launch is not None}
+    return {launch: ending for launch, ending in known if launch is not None}
 
 
-def _newest(outcomes: Mapping[float, Outcome | None], wanted: Outcome) -> float | None:
-    return max((launch for launch, outcome in outcomes.items() if outcome is wanted), default=None)
+def _newest(endings: Mapping[float, Ending | None], wanted: Collection[Outcome]) -> float | None:
+    return max((launch for launch, ending in endings.items() if ending and ending.outcome in wanted), default=None)
 
 
-def _end_of_newest_run(runs: Sequence[ListedJob], endings: Facts[Ending]) -> float:
+def _end_of_newest_run(runs: Sequence[ListedJob], allocations: Facts[Allocations] | None) -> float:
     """Return the latest time at which the newest run can have ended, or 0 if its allocations were not read."""
-    if not runs:
+    if not runs or allocations is None:
         return 0.0
-    fact = endings.by_job.get(max(runs, key=launch_time).key)
-    if fact is None or fact.value is None:
+    newest = max(runs, key=launch_time)
+    fact = allocations.by_job.get(newest.key)
+    if not newest.has_ended or fact is None or fact.value is None:
         return 0.0
-    return fact.value.ended or fact.first_read.wall
+    return max((allocation.changed for allocation in fact.value), default=fact.first_read.wall)
 
 
 def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earlier | None) -> bool:
@@ -84,7 +123,9 @@ def _has_gap_in_history(job: ListedJob, runs: Sequence[ListedJob], earlier: Earl
     switched off until now.
     """
     if earlier is None:
-        if job.launches <= len(runs):
+        # ``nomad system reconcile summaries`` forgets the collected runs, and moves the index of the summary.
+        is_count_reliable = bool(runs) or job.summary_index == job.create_index
+        if job.launches <= len(runs) and is_count_reliable:
             return False
         # Nomad never collects an active run. If the newest listed run is active, later runs may already be gone.
         return not runs or not max(runs, key=launch_time).has_ended

@@ -4,16 +4,17 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
 
 - ``/v1/jobs`` gives all jobs and periodic runs, with their summaries. It is read if its index has moved, and every ten
   minutes.
+- ``/v1/jobs`` with a prefix gives a few dispatched runs. It is read for each parameterized job whose runs have changed.
 - ``/v1/job/ID/scale`` gives the wanted and the running allocations. It is read for each service or system job that has
-  changed, or has new allocations of undecided health. Each read also refreshes the 20 oldest answers.
+  changed, or has canaries or new allocations of undecided health. Each read also refreshes a few of the oldest answers.
 - ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
   moved. Every five minutes, a request for each namespace shows where the token has ``read-job``.
 - ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.
-- ``/v1/job/ID`` gives the schedule. It is read for each periodic job whose specification has changed.
-- ``/v1/job/ID/allocations`` says how and when a batch job or a run has ended. It is read once, if the summary does not
-  show the result, or if the run may have blocked later launches through ``prohibit_overlap``.
-- ``/v1/allocations`` gives the nodes on which a system job has failed. It is read if the job has changed, and has ever
-  had a failure.
+- ``/v1/allocations`` gives the allocations whose tasks wait or have failed. It is read if its index has moved.
+- ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
+  ended, and after each change of a job in which any of the answers above shows a sign of trouble.
+- ``/v1/job/ID`` gives the schedule of a periodic job, and the lifecycles of tasks if a running allocation has a pending
+  task. It is read once for each version.
 
 Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
 """
@@ -22,13 +23,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from itertools import chain
 
-from nomad_exporter.jobs.read.assembly import Answers, Memory, assemble
+from nomad_exporter.jobs.read.answers import Answers
+from nomad_exporter.jobs.read.assembly import Memory, assemble
 from nomad_exporter.jobs.read.details import Details, read_details
+from nomad_exporter.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
 from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.read.run_lists import read_run_lists
 from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -114,15 +117,15 @@ def _read_rest(
 ) -> Answers | Failure:
     """Read what the list does not say about the selected jobs."""
     selected = [job for job in job_list.jobs.values() if options.selects(job.key)]
-    namespaces = sorted({job.key.namespace for job in selected})
-    runs = chain.from_iterable(job_list.runs.get(job.key, ()) for job in selected)
-    is_anything_queued = any(job.is_queued for job in chain(selected, runs))
-    old_details = before.details if before else Details()
-    details = read_details(session, namespaces, old_details, is_anything_queued=is_anything_queued)
+    can_reverse = major_and_minor(options.version) >= REVERSE_VERSION
+    run_lists = read_run_lists(
+        session, selected, job_list, before.run_lists if before else None, can_reverse=can_reverse
+    )
+    details = read_details(session, selected, run_lists, before.details if before else Details())
     if isinstance(details, Failure):
         return details
-    facts = read_job_facts(session, selected, job_list, details, before.facts if before else JobFacts())
-    return Answers(job_list, details, facts, options.eligible_nodes)
+    facts = read_job_facts(session, selected, run_lists, details, before.facts if before else JobFacts())
+    return Answers(job_list, run_lists, details, facts, options.eligible_nodes)
 
 
 def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:

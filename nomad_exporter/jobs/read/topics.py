@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from nomad_exporter.jobs.read.details import Details
-from nomad_exporter.jobs.read.endpoints.allocations import Ending, ending_request, missing_nodes_request
-from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
+from nomad_exporter.jobs.read.endpoints.allocations import Allocations, allocations_request
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
-from nomad_exporter.jobs.read.endpoints.specification import schedule_request
+from nomad_exporter.jobs.read.endpoints.specification import Specification, specification_request
+from nomad_exporter.jobs.read.evidence import needs_lifecycles
 from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
-from nomad_exporter.jobs.read.model import JobKind, Schedule
+from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
+from nomad_exporter.jobs.read.run_lists import RunLists
 from nomad_exporter.jobs.read.session import JobSession
 
-SCALE_REFRESHES = 20
-"""How many unchanged jobs each read counts again."""
+SCALE_REFRESHES = 19
+"""How many unchanged jobs each read counts again. With the three indexes, a read at rest has 22 requests."""
 
 HEALTH_SECONDS = 600.0
 """How long after a change each read asks whether a new allocation has become healthy. That moves no index.
@@ -24,20 +27,11 @@ HEALTH_SECONDS = 600.0
 The time is twice Nomad's default ``healthy_deadline``. In a job without deployments, health is never decided.
 """
 
+PLANNING_SECONDS = 60.0
+"""How long after a failure each read asks whether Nomad has planned a replacement. That moves no index, either."""
 
-def _any_change(job: ListedJob) -> int:
-    return max(job.spec_index, job.summary_index)
-
-
-_SCALES: Topic[Scale] = Topic(
-    request=scale_request,
-    revision=_any_change,
-    is_unsettled=lambda scale, seconds: scale.is_purged or (seconds < HEALTH_SECONDS and scale.is_health_undecided),
-    refreshes=SCALE_REFRESHES,
-)
-_SCHEDULES: Topic[Schedule] = Topic(request=schedule_request, revision=lambda job: job.spec_index)
-_ENDINGS: Topic[Ending] = Topic(request=ending_request, revision=_any_change)
-_MISSING_NODES: Topic[Mapping[str, str]] = Topic(request=missing_nodes_request, revision=_any_change)
+EXAMINED_SUCCESSES = 2
+"""The allocations of so many of a job's newest completed runs are read. The summary of a run cannot prove a success."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,56 +39,103 @@ class JobFacts:
     """The facts of all topics."""
 
     scales: Facts[Scale] = NO_FACTS
-    schedules: Facts[Schedule] = NO_FACTS
-    endings: Facts[Ending] = NO_FACTS
-    missing_nodes: Facts[Mapping[str, str]] = NO_FACTS
+    allocations: Facts[Allocations] = NO_FACTS
+    specifications: Facts[Specification] = NO_FACTS
 
     @property
     def has_changed(self) -> bool:
         """Whether a fact differs from the previous read."""
-        return any(facts.has_changed for facts in (self.scales, self.schedules, self.endings, self.missing_nodes))
+        return any(facts.has_changed for facts in (self.scales, self.allocations, self.specifications))
+
+
+def _any_change(job: ListedJob) -> Hashable:
+    return job.spec_index, job.summary_index
+
+
+def _is_scale_unsettled(job: ListedJob, scale: Scale, seconds: float) -> bool:
+    if scale.is_purged or (seconds < HEALTH_SECONDS and scale.is_health_undecided):
+        return True
+    # The difference may be canaries. Their promotion moves no index.
+    counted = sum(group.running for group in scale.groups.values())
+    return sum(summary.running for summary in job.summaries.values()) > counted
+
+
+def _are_allocations_unsettled(job: ListedJob, allocations: Allocations, seconds: float) -> bool:
+    if job.has_ended:
+        return False
+    for allocation in allocations:
+        # A pending allocation may get an event that explains it, and a canary may get its health.
+        if allocation.is_live and (allocation.status == "pending" or allocation.is_canary):
+            return True
+        if allocation.status == "failed" and not allocation.is_replacement_planned and seconds < PLANNING_SECONDS:
+            return True
+    return False
+
+
+def _allocations_revision(details: Details, scales: Facts[Scale], job: ListedJob) -> Hashable:
+    scale = scales.of(job)
+    counts = tuple(scale.groups.values()) if scale else ()
+    return _any_change(job), details.restless.marks.get(job.key), counts
+
+
+_SCALES: Topic[Scale] = Topic(
+    request=scale_request, revision=_any_change, is_unsettled=_is_scale_unsettled, refreshes=SCALE_REFRESHES
+)
+_SPECIFICATIONS: Topic[Specification] = Topic(request=specification_request, revision=lambda job: job.spec_index)
 
 
 def read_job_facts(
-    session: JobSession, jobs: Sequence[ListedJob], job_list: JobList, details: Details, previous: JobFacts
+    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, details: Details, previous: JobFacts
 ) -> JobFacts:
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow."""
-    detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
-    periodic = [job for job in detailed if job.kind is JobKind.PERIODIC]
-    counted = [job for job in jobs if needs_scale(job)]
-    system_with_failures = [job for job in detailed if may_miss_nodes(job)]
+    counted = [job for job in jobs if job.kind in (JobKind.SERVICE, JobKind.SYSTEM)]
     scales = read_missing_facts(session, _SCALES, counted, previous.scales)
-    missing_nodes = read_missing_facts(session, _MISSING_NODES, system_with_failures, previous.missing_nodes)
-    schedules = read_missing_facts(session, _SCHEDULES, periodic, previous.schedules)
-    ended = [job for job in detailed if job.kind is JobKind.BATCH and has_mixed_results(job)]
-    for job in periodic:
-        ended += runs_that_need_ending(job_list.runs.get(job.key, ()), schedules.of(job))
-    endings = read_missing_facts(session, _ENDINGS, ended, previous.endings)
+
+    detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
+    examined = [each for job in detailed for each in to_examine(job, run_lists, details, scales.of(job))]
+    allocations_topic: Topic[Allocations] = Topic(
+        request=allocations_request,
+        revision=partial(_allocations_revision, details, scales),
+        is_unsettled=_are_allocations_unsettled,
+        keeps_outdated=True,
+    )
+    allocations = read_missing_facts(session, allocations_topic, examined, previous.allocations)
+
+    specified = [job for job in detailed if job.kind is JobKind.PERIODIC]
+    specified += [job for job in examined if needs_lifecycles(allocations.last_known(job) or ())]
+    specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
+
     # Refreshes come last, so that no job stays unread in a busy region.
     return JobFacts(
         scales=refresh_facts(session, _SCALES, counted, scales),
-        missing_nodes=refresh_facts(session, _MISSING_NODES, system_with_failures, missing_nodes),
-        schedules=refresh_facts(session, _SCHEDULES, periodic, schedules),
-        endings=refresh_facts(session, _ENDINGS, ended, endings),
+        allocations=refresh_facts(session, allocations_topic, examined, allocations),
+        specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
     )
 
 
-def needs_scale(job: ListedJob) -> bool:
-    """Return whether a job should run all the time, so that its live allocations must be counted."""
-    return job.kind is JobKind.SERVICE or job.kind is JobKind.SYSTEM
+def to_examine(job: ListedJob, run_lists: RunLists, details: Details, scale: Scale | None) -> Iterator[ListedJob]:
+    """Yield the job itself, or those of its runs, of which the allocations are needed for a verdict."""
+    if job.kind in (JobKind.PERIODIC, JobKind.PARAMETERIZED):
+        for runs in run_lists.series_of(job):
+            yield from _runs_to_examine(runs, details)
+    elif job.kind is JobKind.BATCH:
+        if job.has_ended or _shows_trouble(job, details):
+            yield job
+    elif _shows_trouble(job, details) or details.deployments.of(job) or (scale is not None and scale.has_deficit):
+        yield job
 
 
-def may_miss_nodes(job: ListedJob) -> bool:
-    """Return whether an allocation of a system job has ever failed. Only its allocations show if that is still so."""
-    return job.kind is JobKind.SYSTEM and any(summary.failed > 0 for summary in job.summaries.values())
+def _shows_trouble(job: ListedJob, details: Details) -> bool:
+    """Return whether an allocation does not run or has ever failed. Only the allocations show if that is over."""
+    if job.key in details.restless.marks or job.has_failures:
+        return True
+    return any(summary.starting > 0 or summary.queued > 0 or summary.unknown > 0 for summary in job.summaries.values())
 
 
-def runs_that_need_ending(runs: Sequence[ListedJob], schedule: Schedule | None) -> Iterator[ListedJob]:
-    """Yield the runs of a periodic job about which the summary says too little."""
-    yield from filter(has_mixed_results, runs)
-    if not runs or schedule is None or not schedule.prohibits_overlap:
-        return
-    # Nomad has skipped the launches until the end of this run, and the list does not say when that was.
-    newest = max(runs, key=launch_time)
-    if newest.has_ended:
-        yield newest
+def _runs_to_examine(runs: Sequence[ListedJob], details: Details) -> Iterator[ListedJob]:
+    yield from (run for run in runs if not run.has_ended and not run.is_stopped and _shows_trouble(run, details))
+    ended = sorted((run for run in runs if run.has_ended and not run.is_stopped), key=launch_time, reverse=True)
+    yield from filter(has_mixed_results, ended)
+    plain = [run for run in ended if not has_mixed_results(run)]
+    yield from [run for run in plain if not run.has_failures][:EXAMINED_SUCCESSES]
+    yield from [run for run in plain if run.has_failures][:1]

@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
-from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JudgedJob
 from nomad_exporter.jobs.read.model import Deployment, Group, JobKind
 from nomad_exporter.jobs.report.selection import PlacedJob
@@ -19,10 +19,12 @@ from nomad_exporter.reports.report import OK_REASON, CheckState, Report
 MAX_ENTRIES = 20
 """The maximum length of each list in a report."""
 
-_IDLE_REMEDY = Remedy(
+_IF_INTENDED = (
     "If that is intended, do not ask about the job by name: it does not fail a question about all jobs or about its "
-    "namespace. Otherwise, submit the job again as it should run."
+    "namespace."
 )
+_IDLE_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, submit the job again as it should run.")
+_DRAINED_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, make its clients eligible again.")
 
 _GAPS: Mapping[GapReason, str] = {
     GapReason.NOT_MONITORED: "are not monitored",
@@ -72,7 +74,7 @@ def gap_report(region: RegionKey, gap: JobsGap) -> Report:
 
 
 def job_report(placed: PlacedJob, *, with_region: bool) -> Report:
-    """Return the report on one job. A job that was stopped, scaled to 0 or disabled is a no.
+    """Return the report on one job. A job that was stopped, scaled to 0, drained or disabled is a no.
 
     ``with_region`` adds the region to the job's name.
     """
@@ -82,6 +84,8 @@ def job_report(placed: PlacedJob, *, with_region: bool) -> Report:
     remedy = verdict.remedy_in(placed.region.name) or NO_REMEDY
     if state is CheckState.OK:
         reason = OK_REASON
+    elif verdict.state is JobState.DRAINED:
+        remedy = _DRAINED_REMEDY
     elif verdict.state in IDLE_STATES:
         remedy = _IDLE_REMEDY
     return Report(
@@ -109,6 +113,9 @@ def _job_details(judged: JudgedJob) -> Mapping[str, Any]:
     """Return the values behind the verdict about a job, without the values that are not known."""
     job = judged.job
     details: dict[str, Any] = {"kind": job.kind, "state": judged.verdict.state, "condition": judged.verdict.condition}
+    trouble = judged.verdict.trouble
+    if trouble:
+        details.update(cause=trouble.cause, task_group=trouble.group or None, task=trouble.task or None)
     if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
         details["groups"] = [_group_details(group) for group in job.groups[:MAX_ENTRIES]]
     if job.deployment:

@@ -8,11 +8,13 @@ from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.report.entries import gap_report, job_name
 from nomad_exporter.jobs.report.selection import JobSelection
 from nomad_exporter.jobs.report.survey import Aspect, Survey
 
 _ASPECTS: Mapping[Aspect, str] = {
+    Aspect.ALLOCATIONS: "crash loops and interrupted runs",
     Aspect.DEPLOYMENTS: "deployments",
     Aspect.SCHEDULES: "whether periodic jobs launch on time",
     Aspect.SYSTEM_JOB_NODES: "whether system jobs are missing on a node",
@@ -42,7 +44,7 @@ def describe_counts(survey: Survey, selection: JobSelection) -> Iterator[str]:
     yield f"{survey.counts[Condition.OK] - survey.idle} of {active} jobs ok in {place}."
     yield from _describe_not_ok(survey)
     if survey.idle:
-        yield f"Not counted: {survey.idle} stopped, scaled to 0 or disabled."
+        yield f"Not counted: {survey.idle} stopped, scaled to 0, drained or disabled."
     yield from _describe_deployments(survey)
 
 
@@ -61,7 +63,9 @@ def _describe_not_ok(survey: Survey) -> Iterator[str]:
 
 def _in_brief(verdict: JobVerdict) -> str:
     # A finding alone can sound harmless, such as "2 of 2 running" after a failed deployment.
-    return f"{verdict.state}: {verdict.finding}"
+    if verdict.cause in (None, Cause.UNKNOWN):
+        return f"{verdict.state}: {verdict.finding}"
+    return f"{verdict.state}: {verdict.finding}; cause: {verdict.cause}"
 
 
 def _describe_deployments(survey: Survey) -> Iterator[str]:

@@ -20,12 +20,14 @@ from nomad_exporter.reports.remedy import Remedy
 class Aspect(StrEnum):
     """What can be checked only with the capability ``read-job``. The value occurs in ``details.not_checked``."""
 
+    ALLOCATIONS = "allocations"
     DEPLOYMENTS = "deployments"
     SCHEDULES = "schedules"
     SYSTEM_JOB_NODES = "system_job_nodes"
 
 
 _KINDS: Mapping[Aspect, frozenset[JobKind]] = {
+    Aspect.ALLOCATIONS: frozenset(JobKind),
     Aspect.DEPLOYMENTS: frozenset({JobKind.SERVICE, JobKind.SYSTEM}),
     Aspect.SCHEDULES: frozenset({JobKind.PERIODIC}),
     Aspect.SYSTEM_JOB_NODES: frozenset({JobKind.SYSTEM}),
@@ -49,7 +51,7 @@ class Survey:
     """The regions in which some or all selected jobs may lack a verdict."""
     counts: Mapping[Condition, int]
     idle: int
-    """The number of jobs that were stopped, scaled to 0 or disabled."""
+    """The number of jobs that were stopped, scaled to 0, drained or disabled."""
     not_ok: Sequence[PlacedJob]
     """The first jobs whose condition is not ``OK``, the worst first."""
     with_deployment: Sequence[PlacedJob]

@@ -109,7 +109,8 @@ def _of_deployment(name: str, help: str, value: Callable[[Deployment], Samples],
 
 def _of_runs(name: str, help: str, value: Callable[[Runs], Samples], *labels: str) -> _JobFamily:
     def samples(judged: JudgedJob) -> Samples:
-        return value(judged.job.runs) if judged.job.runs else ()
+        job = judged.job
+        return value(job.runs) if job.runs and job.kind is JobKind.PERIODIC else ()
 
     return _of_job(f"periodic_{name}", help, "runs", samples, labels)
 
@@ -123,6 +124,11 @@ def _wanted(job: Job, group: Group) -> int | None:
 def _placement_failures(judged: JudgedJob) -> Samples:
     groups = _counted_groups(judged.job)
     return [((group.name, group.placement_reason), 1) for group in groups if group.placement_reason]
+
+
+def _cause(judged: JudgedJob) -> Samples:
+    trouble = judged.verdict.trouble
+    return info(trouble.cause, trouble.group, trouble.task) if trouble else ()
 
 
 def _missing_nodes(judged: JudgedJob) -> Samples:
@@ -154,6 +160,13 @@ _OF_EACH_JOB = (
         "verdict",
         lambda judged: info(judged.verdict.state, judged.verdict.condition),
         ("state", "condition"),
+    ),
+    _of_job(
+        "cause",
+        "Why the job is broken, with the task group and the task if they are known; always 1.",
+        "verdict",
+        _cause,
+        ("cause", "task_group", "task"),
     ),
     _of_job(
         "critical",

@@ -25,6 +25,7 @@ COUNTED_AS: Mapping[JobState, str] = {
     JobState.SUCCEEDED: "succeeded",
     JobState.ENDED: "ended",
     JobState.DISABLED: "disabled",
+    JobState.DRAINED: "drained",
     JobState.SCALED_TO_ZERO: "scaled to 0",
     JobState.STOPPED: "stopped",
 }

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.changes.events import Event
 from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
-from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, Outcome
+from nomad_exporter.jobs.read.model import DeploymentStatus, Ending, Group, Job, Outcome
 from nomad_exporter.nomad.agent import RegionKey
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, periodic, read, service, unread
@@ -68,8 +68,8 @@ def test_first_read_and_its_repetition_have_no_events(job: Job) -> None:
         ((None, deploying(running=0)), ["job_added", "deployment_started", "job_down"]),
         ((None, STARTING, DOWN), ["job_added", "job_down"]),
         ((STOPPED, None), []),
-        ((None, batch(outcome=Outcome.SUCCESS), None), []),
-        ((None, batch(outcome=Outcome.FAILURE), None), ["job_faulty"]),
+        ((None, batch(ending=Ending(Outcome.SUCCESS)), None), []),
+        ((None, batch(ending=Ending(Outcome.FAILURE)), None), ["job_faulty"]),
     ],
 )
 def test_stops_scaling_and_registration(versions: tuple[Job | None, ...], changes: list[str]) -> None:

@@ -47,7 +47,8 @@ def test_yes_names_its_regions_and_namespaces() -> None:
     result = report(regions)
 
     assert format_jobs_lines(result) == (
-        f"OK all jobs: 2 of 2 {JOBS_OK} default/global, default/west. Not counted: 1 stopped, scaled to 0 or disabled. "
+        f"OK all jobs: 2 of 2 {JOBS_OK} default/global, default/west. "
+        "Not counted: 1 stopped, scaled to 0, drained or disabled. "
         "Namespaces seen: default, shop. | jobs=3 down=0 starting=0 degraded=0 faulty=0 unknown=0"
     )
     assert result.age == 7.0
@@ -202,10 +203,13 @@ def test_job_that_cannot_be_decoded_may_be_any_job_that_is_not_found() -> None:
     ("job", "aspects"),
     [
         (WEB, []),
-        (service("web", has_details=False), ["deployments"]),
+        (service("web", has_details=False), ["allocations", "deployments"]),
         (service("web", has_details=False, is_stopped=True), []),
-        (replace(service("log", has_details=False), kind=JobKind.SYSTEM), ["deployments", "system_job_nodes"]),
-        (periodic("backup", has_details=False), ["schedules"]),
+        (
+            replace(service("log", has_details=False), kind=JobKind.SYSTEM),
+            ["allocations", "deployments", "system_job_nodes"],
+        ),
+        (periodic("backup", has_details=False), ["allocations", "schedules"]),
     ],
 )
 def test_yes_says_what_was_not_checked(job: Job, aspects: list[str]) -> None:

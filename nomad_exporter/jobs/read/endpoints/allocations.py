@@ -1,110 +1,193 @@
-"""The allocations of one job: how a batch job or a run has ended, and on which nodes a system job is missing."""
+"""``/v1/job/ID/allocations``: the allocations that stand for a job now, each with the recent past of its tasks."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
+from typing import Annotated
 
 import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, job_path, shown, to_seconds
+from nomad_exporter.jobs.read.endpoints.fields import (
+    Count,
+    Name,
+    Nanoseconds,
+    escape,
+    filter_text,
+    job_path,
+    shown,
+    to_seconds,
+)
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.jobs.read.model import Capability, Outcome
+from nomad_exporter.jobs.read.endpoints.task_events import Event, Streak, has_finished, missing_dependency, read_history
+from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.jobs.read.session import JobRequest
+from nomad_exporter.jobs.read.troubles import Origin
 from nomad_exporter.nomad.reply import Reply
 
+DETAILED_LIMIT = 5000
+"""The tasks of a job are read if the job has at most so many live allocations. Tasks are four fifths of the answer."""
 
-class _Allocation(Struct, gc=False, kw_only=True, rename="pascal"):
-    name: str = ""
-    task_group: str = ""
-    node_id: str = msgspec.field(name="NodeID", default="")
-    node_name: Name = ""
+EVENTS_LIMIT = 100
+"""The maximum number of events of a task. Nomad keeps ten."""
+
+
+class Task(Struct, frozen=True, kw_only=True, gc=False):
+    """A task of an allocation."""
+
+    name: str
+    state: str
+    """Nomad's state: ``pending``, ``running`` or ``dead``."""
+    streak: Streak | None = None
+    """The recent failures, including those in the allocations that this allocation has replaced."""
+    last_step: float = 0.0
+    """When the task last started or ended. 0 if it has done neither."""
+    waits_for: str = ""
+    """The kind of thing for which a template waits."""
+
+
+class Allocation(Struct, frozen=True, kw_only=True, gc=False):
+    """An allocation that should run, or the last allocation in a place that nothing has filled since."""
+
+    origin: Origin
+    group: str
+    status: str
+    """Nomad's ``ClientStatus``."""
     desired_status: str
-    client_status: str
-    job_version: int = 0
+    is_outdated: bool
+    """Whether the job has allocations of a newer version."""
+    is_canary: bool
+    is_unhealthy: bool
+    is_migrated: bool
+    """Whether a drain or ``nomad alloc stop`` has told the allocation to leave its node."""
+    is_replacement_planned: bool
+    has_finished: bool
+    """Whether the allocation has completed without being stopped."""
+    created: float
+    changed: float
+    tasks: tuple[Task, ...]
+
+    @property
+    def is_live(self) -> bool:
+        """Whether the allocation runs or starts, and is meant to."""
+        return self.desired_status == "run" and self.status in ("pending", "running")
+
+
+Allocations = tuple[Allocation, ...]
+
+
+def allocations_request(job: ListedJob) -> JobRequest[Allocations]:
+    """Return the request for the allocations of a job or a run."""
+    path = job_path(job.namespace, job.id, "/allocations")
+    if sum(summary.running + summary.starting for summary in job.summaries.values()) > DETAILED_LIMIT:
+        # Only this list can leave out the tasks. It scans the namespace, which few jobs are large enough to need.
+        expression = f'JobID == "{filter_text(job.id)}"'
+        path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
+    return JobRequest(path, partial(_decode, job), Capability.READ_JOB, accepts_gzip=True)
+
+
+class _TaskState(Struct, gc=False, rename="pascal"):
+    state: Name = ""
+    failed: bool = False
+    events: Annotated[list[Event], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
+
+
+class _DeploymentStatus(Struct, gc=False, rename="pascal"):
+    canary: bool = False
+    healthy: bool | None = None
+
+
+class _Transition(Struct, gc=False, rename="pascal"):
+    migrate: bool | None = None
+
+
+class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+    id: Name = msgspec.field(name="ID", default="")
+    name: str = ""
+    task_group: Name = ""
+    node_id: Name = msgspec.field(name="NodeID", default="")
+    node_name: Name = ""
+    desired_status: Name
+    client_status: Name
+    desired_transition: _Transition | None = None
+    deployment_status: _DeploymentStatus | None = None
+    followup_eval_id: str = msgspec.field(name="FollowupEvalID", default="")
+    task_states: dict[Name, _TaskState] | None = None
+    job_version: Count = 0
     create_index: int = 0
+    create_time: Nanoseconds = 0
     modify_time: Nanoseconds = 0
 
-
-_BODY = Decoder(list[_Allocation])
-
-
-class Ending(Struct, frozen=True, gc=False):
-    """How and when a batch job or a run has ended."""
-
-    outcome: Outcome
-    ended: float | None
-    """When its last allocation changed. None if Nomad has collected the allocations as garbage."""
+    @property
+    def is_canary(self) -> bool:
+        return self.deployment_status is not None and self.deployment_status.canary
 
 
-def ending_request(job: ListedJob) -> JobRequest[Ending]:
-    """Return the request for the ending of a batch job or a run."""
-    path = job_path(job.namespace, job.id, "/allocations")
-    decode = _decode_sysbatch_ending if job.type == "sysbatch" else _decode_batch_ending
-    return JobRequest(path, decode, Capability.READ_JOB, accepts_gzip=True)
+_BODY = Decoder(list[_Entry])
 
 
-def missing_nodes_request(job: ListedJob) -> JobRequest[Mapping[str, str]]:
-    """Return the request for the nodes on which a system job has failed. The answer has their names by their IDs."""
-    # Unlike the endpoint of the job, this list can leave out the states of tasks, which are four fifths of its size.
-    expression = f'JobID == "{_filter_text(job.id)}"'
-    path = f"/v1/allocations?namespace={escape(job.namespace)}&task_states=false&filter={escape(expression)}"
-    return JobRequest(path, partial(_decode_missing_nodes, job.create_index), Capability.READ_JOB, accepts_gzip=True)
+def _decode(job: ListedJob, reply: Reply) -> Allocations:
+    # The list of a namespace also has the allocations of a purged job with the same ID, whose versions may be higher.
+    entries = [entry for entry in _BODY.decode(reply.body) if entry.create_index >= job.create_index]
+    entries.sort(key=lambda entry: entry.create_index)
+    newest_version = max((entry.job_version for entry in entries), default=0)
+    is_on_each_node = job.type in ("system", "sysbatch")
+    by_place: dict[tuple[str, str, bool], list[_Entry]] = {}
+    for entry in entries:
+        # A replacement has the name of the allocation that it replaces, such as "web.app[0]". So does a canary.
+        slot = entry.node_id if is_on_each_node else entry.name
+        by_place.setdefault((entry.task_group, slot, entry.is_canary), []).append(entry)
+    return tuple(allocation for chain in by_place.values() for allocation in _current(chain, newest_version))
 
 
-def _filter_text(text: str) -> str:
-    """Return a text as the content of a string in a filter expression, which has no short escape for a quote."""
-    return "".join(chr(byte) if bytes([byte]).isalnum() else f"\\x{byte:02x}" for byte in text.encode())
+def _current(chain: Sequence[_Entry], newest_version: int) -> Iterator[Allocation]:
+    """Yield the live allocations of one place and its last allocation. ``chain`` has the oldest allocation first."""
+    failed_tasks: Mapping[str, Streak] = {}
+    previous_version = None
+    for entry in chain:
+        # A new version may be the fix, so it starts without a past.
+        inherited: Mapping[str, Streak] = failed_tasks if entry.job_version == previous_version else {}
+        allocation = _allocation(entry, inherited, newest_version)
+        if allocation.is_live or entry is chain[-1]:
+            yield allocation
+        previous_version = entry.job_version
+        failed_tasks = {}
+        if allocation.status == "failed":
+            failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
 
 
-def _decode_batch_ending(reply: Reply) -> Ending:
-    allocations = _of_newest_version(_BODY.decode(reply.body))
-    # A replacement has the name of the allocation that it replaces, such as "backup.app[0]".
-    last_attempts = {allocation.name: allocation for allocation in allocations}
-    return _ending(list(last_attempts.values()))
+def _allocation(entry: _Entry, inherited: Mapping[str, Streak], newest_version: int) -> Allocation:
+    origin = Origin(
+        allocation_id=entry.id, node_id=entry.node_id, node_name=shown(entry.node_name or entry.node_id[:8])
+    )
+    states = {shown(name): state for name, state in (entry.task_states or {}).items()}
+    if not states and entry.client_status == "pending":
+        states = dict.fromkeys(inherited, _TaskState("pending"))  # The client has not reported yet.
+    is_wanted = entry.desired_status == "run"
+    events_by_task = [state.events or () for state in states.values()]
+    return Allocation(
+        origin=origin,
+        group=shown(entry.task_group),
+        status=entry.client_status,
+        desired_status=entry.desired_status,
+        is_outdated=entry.job_version < newest_version,
+        is_canary=entry.is_canary,
+        is_unhealthy=entry.deployment_status is not None and entry.deployment_status.healthy is False,
+        is_migrated=entry.desired_transition is not None and bool(entry.desired_transition.migrate),
+        is_replacement_planned=is_wanted and bool(entry.followup_eval_id),
+        has_finished=entry.client_status == "complete" and (is_wanted or has_finished(events_by_task)),
+        created=to_seconds(entry.create_time),
+        changed=to_seconds(entry.modify_time),
+        tasks=tuple(_task(name, states[name], origin, inherited.get(name)) for name in sorted(states)),
+    )
 
 
-def _decode_sysbatch_ending(reply: Reply) -> Ending:
-    return _ending(_newest_on_each_node(_BODY.decode(reply.body)))
-
-
-def _ending(last_attempts: Sequence[_Allocation]) -> Ending:
-    if not last_attempts:
-        return Ending(Outcome.UNCLEAR, None)
-    ended = to_seconds(max(allocation.modify_time for allocation in last_attempts))
-    if any(allocation.client_status in ("failed", "lost") for allocation in last_attempts):
-        return Ending(Outcome.FAILURE, ended)
-    # An allocation that somebody has stopped is complete, too, although its work may not be done.
-    if all(
-        allocation.client_status == "complete" and allocation.desired_status == "run" for allocation in last_attempts
-    ):
-        return Ending(Outcome.SUCCESS, ended)
-    return Ending(Outcome.UNCLEAR, ended)
-
-
-def _decode_missing_nodes(job_create_index: int, reply: Reply) -> Mapping[str, str]:
-    # The list also has the allocations of a purged job with the same ID, whose versions may be higher.
-    own = [allocation for allocation in _BODY.decode(reply.body) if allocation.create_index >= job_create_index]
-    return {
-        allocation.node_id: shown(allocation.node_name or allocation.node_id[:8])
-        for allocation in _newest_on_each_node(own)
-        if allocation.client_status == "failed" and allocation.desired_status == "run"
-    }
-
-
-def _newest_on_each_node(allocations: Sequence[_Allocation]) -> list[_Allocation]:
-    """Return the newest allocation of each task group on each node."""
-    newest = {(allocation.node_id, allocation.task_group): allocation for allocation in _of_newest_version(allocations)}
-    return list(newest.values())
-
-
-def _of_newest_version(allocations: Sequence[_Allocation]) -> list[_Allocation]:
-    """Return the allocations of the job's newest version, the oldest first.
-
-    What has failed in an older version may no longer be wanted, for example on a node that a constraint now excludes.
-    """
-    version = max((allocation.job_version for allocation in allocations), default=0)
-    current = [allocation for allocation in allocations if allocation.job_version == version]
-    return sorted(current, key=lambda allocation: allocation.create_index)
+def _task(name: str, state: _TaskState, origin: Origin, inherited: Streak | None) -> Task:
+    events = state.events or ()
+    streak, last_step = read_history(events, origin, inherited)
+    if state.state == "dead" and not state.failed:
+        streak = None  # The task has finished its work, or was killed together with the task that has failed.
+    waits_for = missing_dependency(events) if state.state == "pending" else ""
+    return Task(name=name, state=state.state, streak=streak, last_step=last_step, waits_for=waits_for)

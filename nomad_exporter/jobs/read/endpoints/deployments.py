@@ -80,14 +80,16 @@ class Deployments:
 
 
 def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment | None:
-    """Return a deployment, unless a user has changed the job since the deployment has failed."""
+    """Return a deployment, unless it has failed and the job has been changed or restored since."""
     if listed is None or listed.job_create_index != job.create_index:
         return None
     deployment = listed.deployment
-    if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index < job.spec_index:
+    # After a snapshot restore, the job's index can also be lower than that of a deployment which is remembered.
+    if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index != job.spec_index:
         return None
     # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
-    if deployment.status is DeploymentStatus.ROLLED_BACK and listed.modify_index < job.spec_index:
+    is_result_of_revert = listed.job_spec_index < job.spec_index <= listed.modify_index
+    if deployment.status is DeploymentStatus.ROLLED_BACK and not is_result_of_revert:
         return None
     return deployment
 
@@ -136,13 +138,19 @@ def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply
     failed_entries = [entry for entry in entries if entry.status == "failed"]
     failures = _newest_by_job(failed_entries, previous.failures, now)
     listed = _newest_by_job(entries, previous.by_job, now)
-    unexpired = {key: old for key, old in previous.failures.items() if now < _expiry(old)}
+    index = decode_index(reply)
+    # A failure that is newer than the whole list was undone by a snapshot restore.
+    unexpired = {
+        key: old
+        for key, old in previous.failures.items()
+        if now < _expiry(old) and (index is None or old.modify_index <= index)
+    }
     remembered = _newer_than(failures, unexpired)
     return Deployments(
         by_job={**listed, **_newer_than(listed, remembered)},
         failures={**failures, **remembered},
         valid_until=min(map(_expiry, remembered.values()), default=math.inf),
-        index=decode_index(reply),
+        index=index,
         namespaces=namespaces,
     )
 

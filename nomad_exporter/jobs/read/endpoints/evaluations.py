@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.jobs.read.endpoints.fields import job_key
+from nomad_exporter.jobs.read.endpoints.fields import escape, filter_text, job_key
 from nomad_exporter.jobs.read.model import Capability, JobKey, PlacementReason
 from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.nomad.reply import Reply
@@ -97,6 +97,14 @@ def _of_most_nodes(
     return next((reason for beginning, reason in reasons.items() if text.startswith(beginning)), default)
 
 
-PLACEMENT_REASONS = JobRequest(
-    "/v1/evaluations?namespace=*&status=blocked", _decode, Capability.READ_JOB, accepts_gzip=True
-)
+def placement_reasons_request(samples: Collection[str] | None) -> JobRequest[PlacementReasons]:
+    """Return the request for the reasons. If ``samples`` has the IDs of dispatched runs, leave out all other such runs.
+
+    A filter costs the server more than ``status``, so it pays only if it leaves out many evaluations.
+    """
+    path = "/v1/evaluations?namespace=*&status=blocked"
+    if samples is not None:
+        selected = ['JobID not contains "/dispatch-"', *(f'JobID == "{filter_text(run)}"' for run in samples)]
+        expression = f'Status == "blocked" and ({" or ".join(selected)})'
+        path = f"/v1/evaluations?namespace=*&filter={escape(expression)}"
+    return JobRequest(path, _decode, Capability.READ_JOB, accepts_gzip=True)

@@ -49,3 +49,8 @@ def job_path(namespace: str, job_id: str, suffix: str = "") -> str:
     # The IDs "." and ".." are valid, and Nomad would redirect a path that has them as a segment.
     segment = escape(job_id) if job_id.strip(".") else job_id.replace(".", "%2E")
     return f"/v1/job/{segment}{suffix}?namespace={escape(namespace)}"
+
+
+def filter_text(text: str) -> str:
+    """Return a text as the content of a string in a filter expression, which has no short escape for a quote."""
+    return "".join(chr(byte) if bytes([byte]).isalnum() else f"\\x{byte:02x}" for byte in text.encode())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -60,7 +60,7 @@ class Summary(Struct, frozen=True, gc=False, rename="pascal"):
 
 
 class ListedJob(Struct, frozen=True, kw_only=True, gc=False):
-    """A job or a periodic run, as the list has it."""
+    """A job or a run, as the list has it."""
 
     key: JobKey
     namespace: str
@@ -77,7 +77,11 @@ class ListedJob(Struct, frozen=True, kw_only=True, gc=False):
     summaries: Mapping[str, Summary]
     """The summary of each group by its name. Groups that a new version has removed stay in it."""
     launches: int
-    """How many runs the job has ever had."""
+    """How many runs the job has ever had. ``nomad system reconcile summaries`` lowers it to the runs that exist."""
+    active_launches: int
+    """How many of its runs have not ended."""
+    has_schedule: bool
+    """Whether the job has the block ``periodic``, as a parameterized job can, too."""
     create_index: int
     spec_index: int
     """The Raft index of the newest change of the specification. Scaling and stopping count as changes."""
@@ -88,6 +92,11 @@ class ListedJob(Struct, frozen=True, kw_only=True, gc=False):
     def has_ended(self) -> bool:
         """Whether nothing runs, and Nomad will place nothing."""
         return self.status == "dead"
+
+    @property
+    def has_failures(self) -> bool:
+        """Whether an allocation has ever failed or was lost."""
+        return any(summary.failed > 0 or summary.lost > 0 for summary in self.summaries.values())
 
     @property
     def is_queued(self) -> bool:
@@ -171,24 +180,20 @@ def decode_job_list(
 
     Raises TooMany beyond the limits, and ValueError or a msgspec error if the body is no list.
     """
-    raw_entries = _BODY.decode(reply.body)
-    if len(raw_entries) > ENTRIES_LIMIT:
-        raise TooMany(f"more than {ENTRIES_LIMIT} jobs and periodic runs")
     jobs: dict[JobKey, ListedJob] = {}
     runs: dict[JobKey, list[ListedJob]] = {}
     invalid_entries = 0
     old_entries = _entries_by_key(previous) if previous else {}
-    for raw in raw_entries:
-        listed = _decode_entry(raw, meta_keys)
+    for listed in decode_entries(reply, meta_keys):
         if listed is None:
             invalid_entries += 1
             continue
-        if listed == old_entries.get(listed.key):
-            listed = old_entries[listed.key]
-        if not listed.parent_id:
-            jobs[listed.key] = listed
+        old = old_entries.get(listed.key)
+        entry = old if old is not None and old == listed else listed
+        if not entry.parent_id:
+            jobs[entry.key] = entry
         else:
-            runs.setdefault(job_key(listed.namespace, listed.parent_id), []).append(listed)
+            runs.setdefault(job_key(entry.namespace, entry.parent_id), []).append(entry)
     if len(jobs) > JOBS_LIMIT:
         raise TooMany(f"more than {JOBS_LIMIT} jobs")
     return JobList(
@@ -199,6 +204,15 @@ def decode_job_list(
         meta_keys=meta_keys,
         requested=requested,
     )
+
+
+def decode_entries(reply: Reply, meta_keys: tuple[str, ...]) -> Iterator[ListedJob | None]:
+    """Yield each entry of a list of jobs, or None if the entry cannot be decoded. Raises TooMany beyond the limit."""
+    raw_entries = _BODY.decode(reply.body)
+    if len(raw_entries) > ENTRIES_LIMIT:
+        raise TooMany(f"more than {ENTRIES_LIMIT} jobs and periodic runs")
+    for raw in raw_entries:
+        yield _decode_entry(raw, meta_keys)
 
 
 def _entries_by_key(job_list: JobList) -> dict[JobKey, ListedJob]:
@@ -230,6 +244,8 @@ def _decode_entry(raw: msgspec.Raw, meta_keys: tuple[str, ...]) -> ListedJob | N
         submitted=to_seconds(entry.submit_time),
         summaries=summary.summary or {},
         launches=children.pending + children.running + children.dead,
+        active_launches=children.pending + children.running,
+        has_schedule=entry.periodic,
         create_index=entry.create_index,
         spec_index=entry.job_modify_index,
         summary_index=summary.modify_index,

@@ -36,6 +36,11 @@ class Scale(Struct, frozen=True, gc=False):
         """Whether an allocation is neither healthy nor unhealthy yet."""
         return any(group.placed > group.healthy + group.unhealthy for group in self.groups.values())
 
+    @property
+    def has_deficit(self) -> bool:
+        """Whether a task group runs fewer allocations than its count, or has an unhealthy allocation."""
+        return any(group.running < group.desired or group.unhealthy for group in self.groups.values())
+
 
 class _Body(Struct, rename="pascal"):
     task_groups: dict[Name, GroupScale]

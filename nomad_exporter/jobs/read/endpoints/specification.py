@@ -1,7 +1,9 @@
-"""``/v1/job/ID``: the specification of a periodic job, of which only the schedule is decoded."""
+"""``/v1/job/ID``: the specification of a job, of which only the schedule and the tasks' lifecycles are decoded."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from enum import Enum, auto
 from functools import partial
 from typing import Annotated
 
@@ -10,7 +12,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.jobs.read.endpoints.fields import Name, job_path
+from nomad_exporter.jobs.read.endpoints.fields import Name, job_path, shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Schedule
 from nomad_exporter.jobs.read.session import JobRequest
@@ -19,7 +21,28 @@ from nomad_exporter.nomad.reply import Reply
 CRONS_LIMIT = 100
 """The maximum number of cron expressions of a job."""
 
+
+class Lifecycle(Enum):
+    """When a task is meant to run."""
+
+    LASTING = auto()
+    """A main task or a sidecar, without which the allocation does not work."""
+    PRESTART = auto()
+    """It must end before the main tasks start."""
+    LATER = auto()
+    """It runs once, after the main tasks have started or ended."""
+
+
+class Specification(Struct, frozen=True, gc=False):
+    """What is kept of a specification."""
+
+    schedule: Schedule
+    lifecycles: Mapping[str, Mapping[str, Lifecycle]]
+    """The lifecycle by the name of the task group and the name of the task."""
+
+
 _UNKNOWN_SCHEDULE = Schedule(crons=())
+_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {})
 
 
 class _Periodic(Struct, rename="pascal"):
@@ -31,29 +54,60 @@ class _Periodic(Struct, rename="pascal"):
     time_zone: Name = ""
 
 
+class _Hook(Struct, rename="pascal"):
+    hook: Name = ""
+    sidecar: bool = False
+
+
+class _Task(Struct, rename="pascal"):
+    name: Name = ""
+    lifecycle: _Hook | None = None
+
+
+class _Group(Struct, rename="pascal"):
+    name: Name = ""
+    tasks: list[_Task] | None = None
+
+
 class _Body(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
     periodic: _Periodic | None = None
+    task_groups: list[_Group] | None = None
 
 
 _BODY = Decoder(_Body)
 
 
-def schedule_request(job: ListedJob) -> JobRequest[Schedule]:
-    """Return the request for the schedule of a periodic job."""
+def specification_request(job: ListedJob) -> JobRequest[Specification]:
+    """Return the request for the specification of a job or a run."""
     return JobRequest(
         job_path(job.namespace, job.id), partial(_decode, job.id), Capability.READ_JOB, statuses=(200, 404)
     )
 
 
-def _decode(job_id: str, reply: Reply) -> Schedule:
+def _decode(job_id: str, reply: Reply) -> Specification:
     # Nomad takes the end of an ID such as "db/scale" for an endpoint, and then answers about something else.
     is_other_endpoint = "/" in job_id and not reply.body.startswith(b"{")
     if is_other_endpoint or reply.body.startswith(b"job not found"):
-        return _UNKNOWN_SCHEDULE
+        return _UNKNOWN
     body = _BODY.decode(reply.body)
-    periodic = body.periodic
-    if periodic is None or body.id != job_id:
+    if body.id != job_id:
+        return _UNKNOWN
+    lifecycles = {
+        shown(group.name): {shown(task.name): _lifecycle(task.lifecycle) for task in group.tasks or ()}
+        for group in body.task_groups or ()
+    }
+    return Specification(_schedule(body.periodic), lifecycles)
+
+
+def _lifecycle(hook: _Hook | None) -> Lifecycle:
+    if hook is None or (hook.sidecar and hook.hook != "poststop"):
+        return Lifecycle.LASTING
+    return Lifecycle.PRESTART if hook.hook == "prestart" else Lifecycle.LATER
+
+
+def _schedule(periodic: _Periodic | None) -> Schedule:
+    if periodic is None:
         return _UNKNOWN_SCHEDULE
     return Schedule(
         crons=_crons(periodic),

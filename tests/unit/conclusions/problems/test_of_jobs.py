@@ -10,7 +10,7 @@ from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Since
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Outcome
+from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Ending, Outcome
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from tests.support.pages import NOW
@@ -19,7 +19,7 @@ from tests.support.situations import problems_of
 
 
 def test_worst_jobs_of_all_regions_come_first_and_critical_jobs_first_among_equals():
-    east = read(batch("a/failed", outcome=Outcome.FAILURE), service("a/degraded", 1), given_up("a/down"))
+    east = read(batch("a/failed", ending=Ending(Outcome.FAILURE)), service("a/degraded", 1), given_up("a/down"))
     west_jobs = (given_up("z/vital"), service("z/starting", 0, starting=1))
     west = read(*west_jobs, region=RegionKey("default", "west"), critical=("z/vital",))
 
@@ -66,7 +66,7 @@ def test_missing_capabilities_are_named_with_their_namespaces_and_effects():
     )
 
     assert scaling.message.startswith("The capability read-job-scaling is missing in the namespace lab. Not detected: ")
-    assert details.message.startswith("The capability read-job is missing. Not detected: deployments")
+    assert details.message.startswith("The capability read-job is missing. Not detected: the causes")
     assert "--nomad.jobs-token-file must have read-job" in details.remedy.advice
     assert (scaling.severity, job.severity, details.severity) == ("unknown", "unknown", "notice")
     assert job.name == "lab/db"

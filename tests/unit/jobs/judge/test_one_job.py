@@ -8,10 +8,11 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
+from nomad_exporter.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.states import JOB_STATES, JobState
-from nomad_exporter.jobs.judge.texts import PLACEMENT_CAUSES
-from nomad_exporter.jobs.read.model import JobKey, Outcome, PlacementReason, Schedule
+from nomad_exporter.jobs.read.model import Ending, JobKey, Outcome, PlacementReason, Schedule
+from nomad_exporter.jobs.read.troubles import Cause, Phase
 from tests.support.job_facts import (
     HOUR,
     MINUTE,
@@ -20,11 +21,13 @@ from tests.support.job_facts import (
     deployment,
     group,
     hourly,
+    loop,
     parameterized,
     periodic,
     runs,
     service,
     system,
+    trouble,
 )
 from tests.support.sentences import BEFORE_COMMAND
 
@@ -40,12 +43,20 @@ ROLLED_BACK = "the deployment of version 3 has failed and was rolled back"
 CANARIES = "the canaries of version 3 have waited for promotion since 2026-12-26 12:00 UTC"
 DISCONNECTED = "1 allocation is on a disconnected client"
 NEXT = "the next launch is due at 2026-12-26 13:00 UTC"
+EXITED = "task web exited with code 1"
+LOOP = f"crash loop: {EXITED}"
+TEMPLATE = "a template of task web waits for a Vault secret"
+STOPPED = "an allocation on c1 was stopped by a drain or by a user"
+
+OUT_OF_MEMORY = trouble("out_of_memory")
+WAITING_TEMPLATE = trouble("template_waiting", Phase.STARTING, detail="a Vault secret")
+WAITING_PRESTART = trouble("prestart_waiting", Phase.STARTING)
 
 SERVICES = {
     "runs fully": (service(group(2, 2)), "running ok: 2 of 2 running"),
     "runs without read-job": (
         service(group(2, 2), has_details=False),
-        "running ok: 2 of 2 running; deployments are not monitored",
+        "running ok: 2 of 2 running; tasks and deployments are not monitored",
     ),
     "is being scaled down": (service(group(3, 2)), "running ok: 3 running, 2 wanted"),
     "runs partly": (service(group(2, 3)), "partly_running degraded: 2 of 3 running"),
@@ -181,11 +192,86 @@ DEPLOYMENTS = {
     ),
 }
 
+TROUBLES = {
+    **{
+        f"is a loop in the phase {phase.name}": (
+            service(group(running, 1, starting=starting, troubles=(loop(phase),))),
+            f"crash_looping down: 0 of 1 running steadily; {LOOP}",
+        )
+        for phase, running, starting in [
+            (Phase.RUNNING, 1, 0),
+            (Phase.STARTING, 0, 1),
+            (Phase.AWAITING_REPLACEMENT, 0, 0),
+        ]
+    },
+    "is a loop that was read before the counts": (
+        service(group(3, 3, troubles=(loop(Phase.STARTING),))),
+        f"crash_looping degraded: 2 of 3 running steadily; {LOOP}",
+    ),
+    "is a loop that has ended": (
+        service(group(1, 1, troubles=(loop(Phase.RUNNING, loop_until=NOW),))),
+        "running ok: 1 of 1 running",
+    ),
+    "is a loop of a canary": (
+        service(group(2, 2, troubles=(loop(is_canary=True),)), deployment=deployment("running")),
+        f"crash_looping faulty: 2 of 2 running; crash loop of a canary: {EXITED}; {DEPLOYING}",
+    ),
+    "is a loop that a failed deployment has ended": (
+        service(group(1, 2, troubles=(loop(Phase.AWAITING_REPLACEMENT),)), deployment=deployment("failed")),
+        f"deployment_failed degraded: 1 of 2 running; {EXITED}; {FAILED}",
+    ),
+    "is a loop after a new version": (
+        service(group(0, 1, troubles=(loop(),)), submitted=NOON - MINUTE),
+        f"crash_looping down: 0 of 1 running steadily; {LOOP}; "
+        "this began shortly after a new version was submitted at 2026-12-26 11:59 UTC",
+    ),
+    "is a loop long after a new version": (
+        service(group(0, 1, troubles=(loop(),)), submitted=ELEVEN),
+        f"crash_looping down: 0 of 1 running steadily; {LOOP}",
+    ),
+    "is a first failure": (
+        service(group(0, 1, troubles=(trouble("driver", Phase.AWAITING_REPLACEMENT),))),
+        "not_running down: 0 of 1 running; no allocation is starting; the driver could not start task web",
+    ),
+    "has made Nomad give up": (
+        service(group(0, 1, troubles=(OUT_OF_MEMORY,)), status="dead"),
+        "given_up down: 0 of 1 running; task web ran out of memory; Nomad has given up",
+    ),
+    "is older than the version": (
+        service(group(0, 1, troubles=(OUT_OF_MEMORY,)), submitted=NOON + 1),
+        "not_running down: 0 of 1 running; no allocation is starting",
+    ),
+    "does not explain a start": (
+        service(group(1, 2, starting=1, troubles=(OUT_OF_MEMORY,))),
+        "replacing degraded: 1 of 2 running; 1 starting or restarting",
+    ),
+    "is a preemption": (
+        service(group(0, 1, queued=1, placement_reason=MEMORY, troubles=(trouble("preempted", task=""),))),
+        f"unplaceable down: 0 of 1 running; an allocation on c1 was preempted by a job of higher priority; {NO_MEMORY}",
+    ),
+    "is a prestart task that hangs": (
+        service(group(0, 1, starting=1, troubles=(WAITING_PRESTART,)), deployment=deployment("running")),
+        f"not_starting starting: 0 of 1 running; the prestart task web has not ended; {DEPLOYING}",
+    ),
+    "is a long prestart task in a rolling update": (
+        service(group(1, 2, starting=1, troubles=(WAITING_PRESTART,)), deployment=deployment("running")),
+        f"deploying ok: 1 of 2 running; {DEPLOYING}",
+    ),
+    "is a template in a rolling update": (
+        service(group(1, 2, starting=1, troubles=(WAITING_TEMPLATE,)), deployment=deployment("running")),
+        f"not_starting degraded: 1 of 2 running; {TEMPLATE}; {DEPLOYING}",
+    ),
+    "has left only a canary": (
+        service(group(0, 1, canaries=1), deployment=deployment("awaiting_promotion")),
+        f"partly_running degraded: 0 of 1 running; 1 canary runs; {CANARIES}",
+    ),
+}
+
 SYSTEM_JOBS = {
     "runs": (system(group(3, starting=1), missing_nodes=()), "running ok: 3 running"),
     "runs without read-job": (
         system(group(3), has_details=False),
-        "running ok: 3 running; failures on single nodes are not monitored",
+        "running ok: 3 running; tasks and failures on single nodes are not monitored",
     ),
     "is missing": (
         system(group(1), missing_nodes=("c2", "c3")),
@@ -200,7 +286,7 @@ SYSTEM_JOBS = {
         "not_running down: 0 running; failed and missing on c1",
     ),
     "has groups that run nowhere": (
-        system(group(2), group(0, name="bsd"), group(0, name="mac")),
+        system(group(2), group(0, name="bsd"), group(0, name="mac"), has_failures=True),
         "not_running down: 0 running in groups bsd, mac; no client matches the job, or its allocations have failed",
     ),
     "does not fit on a node": (
@@ -212,6 +298,25 @@ SYSTEM_JOBS = {
         "disconnected degraded: 1 running; 2 allocations are on disconnected clients",
     ),
     "is scaled to 0": (system(group(0, 0)), "scaled_to_zero ok: scaled to 0"),
+    "matches no client": (system(group(0)), "not_running down: 0 running; no available client matches the job"),
+    "was drained": (system(group(0, is_drained=True)), "drained ok: 0 running; its clients were drained"),
+    "has a drained group": (system(group(2), group(0, name="office", is_drained=True)), "running ok: 2 running"),
+    "starts on a node, without read-job": (
+        system(group(1, starting=1), has_details=False),
+        "replacing degraded: 1 running; 1 starting or restarting",
+    ),
+    "loops on a node": (
+        system(group(2, troubles=(loop(Phase.RUNNING),))),
+        f"crash_looping degraded: 1 running steadily; {LOOP}",
+    ),
+    "does not start on a node": (
+        system(group(2, starting=1, troubles=(WAITING_TEMPLATE,))),
+        f"not_starting degraded: 2 running; {TEMPLATE}",
+    ),
+    "has failed on a node": (
+        system(group(1, troubles=(OUT_OF_MEMORY,)), missing_nodes=("c1",)),
+        "missing_on_node degraded: 1 running; failed and missing on c1; task web ran out of memory",
+    ),
 }
 
 BATCH_JOBS = {
@@ -225,16 +330,43 @@ BATCH_JOBS = {
         batch(group(0, disconnected=1)),
         f"disconnected faulty: not finished, 0 running; {DISCONNECTED}",
     ),
-    "has succeeded": (batch(group(0, queued=1), status="dead", outcome=Outcome.SUCCESS), "succeeded ok: completed"),
+    "has succeeded": (
+        batch(group(0, queued=1), status="dead", ending=Ending(Outcome.SUCCESS)),
+        "succeeded ok: completed",
+    ),
     "has failed": (
-        batch(group(0), status="dead", outcome=Outcome.FAILURE),
+        batch(group(0), status="dead", ending=Ending(Outcome.FAILURE)),
         "failed faulty: ended with failed or lost allocations; Nomad does not try again",
     ),
     "has ended": (
-        batch(group(0), status="dead", outcome=Outcome.UNCLEAR),
+        batch(group(0), status="dead", ending=Ending(Outcome.UNCLEAR)),
         "ended ok: ended with an unclear result; no allocation was placed, or some failed and others completed",
     ),
-    "is parameterized": (parameterized(), "parameterized ok: parameterized; its runs are not monitored"),
+    "was killed by a drain": (
+        batch(group(0), status="dead", ending=Ending(Outcome.INTERRUPTED, trouble("stopped", task=""))),
+        f"interrupted faulty: ended before its work was done; {STOPPED}; Nomad does not try again",
+    ),
+    "has got no client": (
+        batch(group(0), status="dead", ending=Ending(Outcome.UNPLACED)),
+        "unplaceable faulty: ended without an allocation; no available client matches the job",
+    ),
+    "loops": (
+        batch(group(0, starting=1, troubles=(loop(),))),
+        f"crash_looping faulty: not finished, 0 running; {LOOP}",
+    ),
+    "waits for a template": (
+        batch(group(0, starting=1, troubles=(WAITING_TEMPLATE,))),
+        f"not_starting faulty: not finished, 0 running; {TEMPLATE}",
+    ),
+    "has a long prestart task": (
+        batch(group(0, starting=1, troubles=(WAITING_PRESTART,))),
+        "running ok: not finished, 0 running",
+    ),
+    "is parameterized": (parameterized(), "parameterized ok: parameterized; no result of a run is known"),
+    "has a dispatched run that has failed": (
+        parameterized(runs=runs(last_failure=NOON, failure=Ending(Outcome.FAILURE, OUT_OF_MEMORY))),
+        "failed faulty: the run of 2026-12-26 12:00 UTC failed; task web ran out of memory; no successful run is known",
+    ),
 }
 
 PERIODIC_JOBS = {
@@ -304,12 +436,21 @@ PERIODIC_JOBS = {
         "scheduled ok: no result of a run is known; "
         "the schedule gives no due time, so missed launches are not detected",
     ),
+    "has a run that restarts for ever": (
+        periodic(runs(active=1, oldest_active=NOON), group(1, troubles=(loop(Phase.RUNNING),))),
+        f"crash_looping faulty: 1 run active; {LOOP}",
+    ),
+    "stays failed while its next run loops": (
+        periodic(runs(last_failure=ELEVEN, active=1, oldest_active=NOON), group(0, starting=1, troubles=(loop(),))),
+        f"failed faulty: the run of 2026-12-26 11:00 UTC failed; no successful run is known; 1 run active; {NEXT}",
+    ),
     "has unread runs": (periodic(None), "unread unknown: runs not read"),
 }
 
 TABLES = {
     "service": SERVICES,
     "deployment": DEPLOYMENTS,
+    "trouble": TROUBLES,
     "system job": SYSTEM_JOBS,
     "batch job": BATCH_JOBS,
     "periodic job": PERIODIC_JOBS,
@@ -329,8 +470,29 @@ def test_every_state_has_a_situation_and_a_meaning():
     assert list(JOB_STATES) == list(JobState)
 
 
-def test_every_reason_for_a_failed_placement_has_a_text():
+def test_every_cause_and_every_reason_for_a_failed_placement_has_a_text():
+    assert list(CAUSES) == list(Cause)
     assert set(PLACEMENT_CAUSES) == set(PlacementReason)
+
+
+@pytest.mark.parametrize(
+    ("situation", "cause"),
+    [
+        ("service runs fully", None),
+        ("service runs, but lacks facts", None),
+        ("service runs nowhere", "unknown"),
+        ("service cannot be placed", "no_memory"),
+        ("service is disconnected", "node_disconnected"),
+        ("service never became healthy", "unhealthy"),
+        ("trouble is a preemption", "preempted"),
+        ("batch job has got no client", "no_match"),
+        ("periodic job hangs", "blocking_run"),
+    ],
+)
+def test_only_a_broken_job_has_a_cause(situation, cause):
+    job, _ = SITUATIONS[situation]
+
+    assert judge_job(job, NOW).cause == cause
 
 
 @pytest.mark.parametrize(
@@ -339,6 +501,20 @@ def test_every_reason_for_a_failed_placement_has_a_text():
         (service(group(2, 2), deployment=deployment("running", NOON, HOUR)), 62, "deploying", "deployment_stuck"),
         (service(group(2, 2), deployment=deployment("running", NOON, 0)), 12, "deploying", "deployment_stuck"),
         (service(group(1, 2, starting=1), deployment=deployment("rolled_back")), 12, "rolled_back", "replacing"),
+        (
+            service(group(1, 1, troubles=(loop(Phase.RUNNING, loop_until=NOON + MINUTE),))),
+            1,
+            "crash_looping",
+            "running",
+        ),
+        (service(group(0, 1, starting=1, troubles=(WAITING_TEMPLATE,))), 1, "starting", "not_starting"),
+        (service(group(0, 1, starting=1, troubles=(WAITING_PRESTART,))), 2, "starting", "not_starting"),
+        (
+            service(group(0, 1, starting=1, troubles=(trouble("unknown", Phase.STARTING),))),
+            5,
+            "starting",
+            "not_starting",
+        ),
         (periodic(runs()), 62, "scheduled", "overdue"),
         (
             periodic(runs(active=1, oldest_active=NOON), group(1), schedule=hourly(prohibits_overlap=True)),
@@ -381,6 +557,10 @@ def test_due_time(situation, due):
         ("deployment waits for promotion", "promote them. To do that: nomad job promote -namespace=shop pay"),
         ("system job has failed everywhere", f"with the clients. {BEFORE_COMMAND}nomad job status -namespace=shop pay"),
         ("periodic job is overdue", "launch it now. To do that: nomad job periodic force -namespace=shop pay"),
+        ("trouble is a loop of a canary", "nomad alloc logs -stderr -namespace=shop -task=web 0a1b2c3d"),
+        ("trouble has made Nomad give up", f"by itself. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
+        ("trouble has left only a canary", "promote them. To do that: nomad job promote -namespace=shop pay"),
+        ("batch job was killed by a drain", f"run the job again. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
 )

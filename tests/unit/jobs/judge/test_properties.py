@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import math
 import random
 
 import pytest
 
 from nomad_exporter.jobs.judge.one_job import judge_job
-from nomad_exporter.jobs.judge.states import JOB_STATES, Condition, JobState
+from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
 from nomad_exporter.jobs.read.model import (
+    UNSUCCESSFUL,
     DeploymentStatus,
+    Ending,
     Group,
     Job,
     JobKey,
@@ -19,11 +22,30 @@ from nomad_exporter.jobs.read.model import (
     Runs,
     Schedule,
 )
-from tests.support.job_facts import HOUR, MINUTE, NOON, deployment
+from nomad_exporter.jobs.read.troubles import Cause, Phase
+from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
 
 TIMES = (NOON - 48 * HOUR, NOON - HOUR, NOON - MINUTE, NOON + HOUR)
 NAMES = ("app", "-x", "a\nb", "{0}%s", "日本\u202e")
 RARELY = (0, 0, 0, 0, 1, 2)
+
+
+def random_trouble(chance: random.Random, group: str):
+    pick = chance.choice
+    phase = pick(list(Phase))
+    return trouble(
+        pick(list(Cause)),
+        phase,
+        group=group,
+        task=pick(NAMES),
+        is_canary=chance.random() < 0.2,
+        last_change=pick(TIMES),
+        loop_until=0.0 if phase is Phase.GONE else pick([0.0, 0.0, math.inf, *TIMES]),
+    )
+
+
+def is_looping(group):
+    return group.wanted != 0 and any(trouble.loop_until > NOON for trouble in group.troubles)
 
 
 def random_job(chance: random.Random) -> Job:
@@ -39,6 +61,9 @@ def random_job(chance: random.Random) -> Job:
             disconnected=pick(RARELY),
             unhealthy=pick(RARELY),
             placement_reason=pick([None, *PlacementReason]),
+            canaries=pick(RARELY),
+            troubles=tuple(random_trouble(chance, name) for _ in range(pick(RARELY))),
+            is_drained=kind is JobKind.SYSTEM and chance.random() < 0.1,
         )
         for name in chance.sample(NAMES, pick([0, 1, 1, 1, 2, 3]))
     )
@@ -50,6 +75,8 @@ def random_job(chance: random.Random) -> Job:
         is_enabled=chance.random() < 0.9,
         prohibits_overlap=chance.random() < 0.5,
     )
+    ending = Ending(pick(list(Outcome)), pick([None, random_trouble(chance, "app")]))
+    failure = ending if ending.outcome in UNSUCCESSFUL else Ending(Outcome.FAILURE)
     return Job(
         key=JobKey("default", pick(NAMES)),
         kind=kind,
@@ -61,8 +88,9 @@ def random_job(chance: random.Random) -> Job:
         has_details=chance.random() < 0.8,
         deployment=pick([None, deployment(pick(list(DeploymentStatus)), pick(TIMES))]),
         missing_nodes=pick([None, (), (pick(NAMES),)]) if kind is JobKind.SYSTEM else None,
-        outcome=pick([None, *Outcome]),
-        runs=Runs(active=pick([0, 1]), idle_since=pick(TIMES), **launches),
+        ending=pick([None, ending]),
+        submitted=pick([0.0, *TIMES]),
+        runs=Runs(active=pick([0, 1]), idle_since=pick(TIMES), failure=failure, **launches),
         schedule=pick([None, schedule, schedule]),
     )
 
@@ -87,7 +115,18 @@ def test_job_is_never_ok_while_a_wanted_group_runs_nowhere(called_ok):
     for job in called_ok:
         if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
             assert job.groups, job
-            assert all(group.running or group.wanted == 0 for group in job.groups), job
+            assert all(
+                group.running or group.canaries or group.wanted == 0 or group.is_drained for group in job.groups
+            ), job
+
+
+def test_service_is_never_ok_while_a_task_loops(called_ok):
+    assert not [job for job in called_ok if job.kind is JobKind.SERVICE and any(map(is_looping, job.groups))]
+
+
+def test_exactly_the_broken_jobs_have_a_cause(judged):
+    for job, verdict in judged:
+        assert (verdict.cause is not None) == (verdict.condition in BROKEN), job
 
 
 def test_only_a_rolling_update_excuses_missing_allocations(called_ok):
@@ -102,10 +141,11 @@ def test_job_that_lacks_facts_is_never_ok(called_ok):
     assert all(job.is_read for job in called_ok)
 
 
-def test_job_is_down_only_if_a_group_has_nothing_running_or_starting(judged):
+def test_job_is_down_only_if_a_group_loops_or_has_nothing_running_or_starting(judged):
     for job, verdict in judged:
         if verdict.condition is Condition.DOWN:
-            assert any(group.wanted != 0 and group.running == group.starting == 0 for group in job.groups), job
+            empty = [group for group in job.groups if group.wanted != 0 and group.running == group.starting == 0]
+            assert empty or any(map(is_looping, job.groups)), job
 
 
 def test_condition_is_one_that_the_table_of_states_lists(judged):
@@ -115,7 +155,7 @@ def test_condition_is_one_that_the_table_of_states_lists(judged):
 
 def test_every_fault_has_a_command_and_every_text_is_one_line(judged):
     for job, verdict in judged:
-        assert verdict.ok or "nomad job " in str(verdict.remedy_in("global")), job
+        assert verdict.ok or verdict.remedy_in("global").command.startswith("nomad "), job
         assert verdict.finding, job
         assert (verdict.summary + str(verdict.remedy_in("global"))).isprintable(), job
 

@@ -22,30 +22,30 @@ def put_system(server, *allocations):
         ([allocation("failed"), allocation("complete", name="app[1]")], "failure"),
         ([allocation("complete"), allocation("lost", version=1)], "failure"),
         ([allocation("failed", name="app[1]"), allocation("complete", version=1)], "success"),
-        ([allocation("failed"), allocation("complete", created=2, desired="stop")], "unclear"),
+        ([allocation("failed"), allocation("complete", created=2, desired="stop")], "interrupted"),
         ([], "unclear"),
     ],
 )
 def test_last_attempts_decide_a_batch_job_with_mixed_results(server, allocations, outcome):
     put_mixed_batch(server)
     server.allocations["import"] = allocations
-    assert server.read_job("import").outcome == outcome
+    assert server.read_job("import").ending.outcome == outcome
     server.read()
-    assert not server.paths_with("/allocations")
+    assert not server.paths_with("/import/allocations")
 
 
 def test_mixed_results_are_unclear_without_read_job(server):
     put_mixed_batch(server)
     server.token = {"*": CORE}
     job = server.read_job("import")
-    assert (job.outcome, job.is_read) == ("unclear", True)
+    assert (job.ending.outcome, job.is_read) == ("unclear", True)
 
 
 def test_group_that_has_only_failed_decides_without_read_job(server):
     job = server.put("import", Type="batch", Status="dead", summary={"Complete": 1})
     job["JobSummary"]["Summary"]["index"] = {"Failed": 2}
     server.token = {"*": CORE}
-    assert server.read_job("import").outcome == "failure"
+    assert server.read_job("import").ending.outcome == "failure"
 
 
 def test_job_is_unread_if_its_allocations_cannot_be_read(server):

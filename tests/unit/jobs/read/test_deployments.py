@@ -1,5 +1,7 @@
 """Which deployment explains a job, and in which status."""
 
+import copy
+
 import pytest
 
 from nomad_exporter.jobs.read.endpoints.deployments import FAILURE_SECONDS
@@ -103,6 +105,16 @@ def test_failure_that_nomad_collects_early_is_remembered_although_an_older_failu
     server.deployments.pop()
     server.deployments_index += 1
     assert server.read_job("web").deployment.version == 2
+
+
+def test_failure_that_a_snapshot_restore_has_undone_is_forgotten(server):
+    snapshot = (copy.deepcopy(server.jobs), server.index, server.deployments_index)
+    server.put("web", JobModifyIndex=server.index + 1)
+    server.deploy("web", "failed", JobVersion=1)
+    assert server.read_job("web").deployment.status == "failed"
+    server.jobs, server.index, server.deployments_index = snapshot
+    server.deployments = []
+    assert server.read_job("web").deployment is None
 
 
 def test_counts_that_have_drifted_below_zero_count_as_zero(server):

@@ -87,11 +87,12 @@ def test_reason_for_a_failed_placement(job_id, reason):
         ("batch-no-memory", None),
         ("sysbatch-ok", "success"),
         ("sysbatch-one-failed", "failure"),
-        ("sysbatch-no-node", "unclear"),
+        ("sysbatch-no-node", "unplaced"),
     ],
 )
 def test_outcome_of_a_batch_job(job_id, outcome):
-    assert job(job_id).outcome == outcome
+    ending = job(job_id).ending
+    assert (ending and ending.outcome) == outcome
 
 
 def test_system_job_is_missing_where_it_has_failed():

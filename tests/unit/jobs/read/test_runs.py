@@ -1,8 +1,12 @@
 """What is known about the runs of a periodic job, also after Nomad has collected them."""
 
+import copy
+
 import pytest
 
+from nomad_exporter.nomad.reply import Reply
 from tests.support.job_server import CORE, EVERYTHING, START, JobServer, allocation
+from tests.support.task_events import event, task
 from tests.support.work import work
 
 HOUR = 3600
@@ -151,3 +155,57 @@ def test_work_grows_in_proportion_if_each_run_has_a_group_of_its_own():
         return work(server.read, package="nomad_exporter")
 
     assert work_for(200) < 11 * work_for(20)
+
+
+def killed_allocation():
+    killed = task("dead", event("Started", 0), event("Killing", 5), event("Terminated", 5))
+    return allocation("complete", desired="stop", DesiredTransition={"Migrate": True}, TaskStates={"app": killed})
+
+
+def test_run_that_a_drain_has_killed_is_no_success(server):
+    server.put_periodic("backup", launches=2)
+    server.put_run("backup", EARLIER, Complete=1)
+    server.allocations[server.put_run("backup", LATER, Complete=1)] = [killed_allocation()]
+    runs = server.read_job("backup").runs
+    assert (runs.last_success, runs.last_failure) == (EARLIER, LATER)
+    assert (runs.failure.outcome, runs.failure.trouble.cause) == ("interrupted", "stopped")
+
+
+def test_run_that_had_finished_before_nomad_stopped_it_is_a_success(server):
+    server.put_periodic("backup", launches=1)
+    finished = {**killed_allocation(), "TaskStates": {"app": task("dead", event("Started", 0), event("Terminated", 5))}}
+    server.allocations[server.put_run("backup", LATER, Complete=1)] = [finished]
+    assert server.read_job("backup").runs.last_success == LATER
+
+
+def test_completed_run_ends_no_failure_until_its_allocations_are_read(server):
+    server.put_periodic("backup", launches=2)
+    server.put_run("backup", EARLIER, Failed=1)
+    server.put_run("backup", LATER, Complete=1)
+    server.faults[f"{LATER}/allocations"] = Reply(500, b"rpc error")
+    assert server.read_job("backup").runs.is_failing
+
+
+def test_last_success_is_found_behind_many_failures(server):
+    server.put_periodic("backup", launches=11)
+    server.put_run("backup", EARLIER, Complete=1)
+    for minute in range(10):
+        server.put_run("backup", LATER + 60 * minute, Failed=1)
+    assert server.read_job("backup").runs.last_success == EARLIER
+    assert len(server.paths_with("periodic-")) == 2
+
+
+def test_failure_that_a_snapshot_restore_has_undone_is_forgotten(server):
+    server.put_periodic("backup")
+    snapshot = (copy.deepcopy(server.jobs), server.index)
+    server.put_periodic("backup", launches=1)
+    server.put_run("backup", LATER, Failed=1)
+    assert server.read_job("backup").runs.is_failing
+    server.jobs, server.index = snapshot
+    assert not server.read_job("backup").runs.is_failing
+
+
+def test_count_of_launches_that_was_reconciled_proves_no_missed_launch(server):
+    server.put_periodic("backup")
+    server.put_periodic("backup", launches=0)
+    assert server.read_job("backup").runs.idle_since == START + 30

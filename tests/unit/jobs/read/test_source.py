@@ -25,11 +25,11 @@ def unread(jobs):
     return [key.id for key, job in jobs.by_key.items() if not job.is_read]
 
 
-def test_read_at_rest_asks_for_two_indexes_and_a_few_counts_and_keeps_the_jobs(server):
+def test_read_at_rest_asks_for_three_indexes_and_a_few_counts_and_keeps_the_jobs(server):
     put_many(server, 100)
     first = server.read()
     second = server.read()
-    assert len(server.requests) == 2 + SCALE_REFRESHES
+    assert len(server.requests) == 3 + SCALE_REFRESHES
     assert second.by_key is first.by_key
 
 
@@ -59,7 +59,7 @@ def test_undecided_health_is_asked_for_until_it_is_too_late(server):
     server.scales["default", "web"].update(Placed=2, Unhealthy=1)
     assert server.read_job("web").groups[0].unhealthy == 1
     server.read(after=HEALTH_SECONDS)
-    assert not server.paths_with("/web/")
+    assert not server.paths_with("/web/scale")
 
 
 def test_jobs_beyond_the_requests_of_one_read_are_unread_and_broken_jobs_come_first(server, monkeypatch):
@@ -67,8 +67,8 @@ def test_jobs_beyond_the_requests_of_one_read_are_unread_and_broken_jobs_come_fi
     put_many(server, 5)
     server.put("z", summary={})
     jobs = server.read()
-    assert unread(jobs) == ["job-002", "job-003", "job-004"]
-    assert jobs.by_key[JobKey("default", "job-004")].groups[0].running is None
+    assert [job.groups[0].running for job in jobs.by_key.values()] == [1, 1, None, None, None, 0]
+    assert unread(jobs) == ["job-002", "job-003", "job-004", "z"]
     assert jobs.failure is None
     assert unread(server.read()) == []
 
@@ -78,7 +78,7 @@ def test_slow_server_gets_no_request_that_it_has_no_time_for(server):
     server.seconds_per_request = 1.0
     jobs = server.read()
     assert len(server.requests) == 8
-    assert len(unread(jobs)) == 16
+    assert len(unread(jobs)) == 17
     assert jobs.failure is None
 
 

@@ -13,7 +13,7 @@ from nomad_exporter.metrics.formats import render_table
 from nomad_exporter.metrics.subject_metrics import InRegion
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
-from tests.support.job_facts import HOUR, NOON, deployment, group, parameterized, periodic, runs, service, system
+from tests.support.job_facts import HOUR, NOON, deployment, group, loop, parameterized, periodic, runs, service, system
 
 REGION = RegionKey("prod", "eu")
 REGION_LABELS = 'nomad_cluster="prod",nomad_region="eu"'
@@ -45,15 +45,22 @@ def region_lines(jobs):
     return without_labels(b"".join(chunks), REGION_LABELS)
 
 
-def test_service_has_six_series():
+def test_service_has_six_series_and_a_cause_if_it_is_broken():
     assert lines(service(group(2, 3, starting=1), node_pool="gpu")) == [
         'info{type="service",kind="service",node_pool="gpu"} 1',
         'state{state="replacing",condition="degraded"} 1',
+        'cause{cause="unknown",task_group="",task=""} 1',
         'allocations_wanted{task_group="app"} 3',
         'allocations_running{task_group="app"} 2',
         'allocations_starting{task_group="app"} 1',
         'allocations_queued{task_group="app"} 0',
     ]
+    assert len(lines(service(group(3, 3)))) == 6
+
+
+def test_cause_names_the_task_and_no_allocation():
+    job = service(group(0, 1, troubles=(loop(),)))
+    assert lines(job, "cause") == ['cause{cause="exited",task_group="app",task="web"} 1']
 
 
 def test_counts_that_were_not_read_are_absent():

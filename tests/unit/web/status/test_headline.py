@@ -9,7 +9,7 @@ import pytest
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import Capability, Outcome
+from nomad_exporter.jobs.read.model import Capability, Ending, Outcome
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -92,12 +92,12 @@ def test_headline_follows_the_nodes(nodes, tone, expected):
         ([read(given_up())], Tone.BAD, "Job shop/payments is down"),
         ([read(service(running=0, starting=1))], Tone.WARN, "Job shop/web does not run yet"),
         ([read(service(running=1))], Tone.WARN, "Job shop/web is degraded"),
-        ([read(batch(outcome=Outcome.FAILURE))], Tone.WARN, "Job shop/import needs attention"),
+        ([read(batch(ending=Ending(Outcome.FAILURE)))], Tone.WARN, "Job shop/import needs attention"),
         ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "Jobs a/0, a/1, a/10 and 96 more are down"),
         ([read(given_up("a/" + "x" * 999))], Tone.BAD, f"Job a/{'x' * 57}… is down"),
         ([read(given_up("a/{names}"))], Tone.BAD, "Job a/{names} is down"),
         (
-            [read(service("a/a", 1), given_up(), unread(), batch(outcome=Outcome.FAILURE))],
+            [read(service("a/a", 1), given_up(), unread(), batch(ending=Ending(Outcome.FAILURE)))],
             Tone.BAD,
             "Job shop/payments is down; job a/a is degraded; 2 more problems",
         ),

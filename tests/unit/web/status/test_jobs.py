@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
-from nomad_exporter.jobs.read.model import Outcome
+from nomad_exporter.jobs.read.model import Ending, Outcome
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.status.job_counts import COUNTED_AS
 from tests.support.pages import NOW, get, handle
@@ -110,7 +110,7 @@ def test_other_jobs_are_counted_as_what_they_are() -> None:
         service("shop/e", 0, 0),
         unread("shop/f"),
         periodic(last_success=NOW.wall),
-        batch(outcome=Outcome.SUCCESS),
+        batch(ending=Ending(Outcome.SUCCESS)),
     )
 
     assert lines_of(region, prefix="Jobs of") == [

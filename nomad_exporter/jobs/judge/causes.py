@@ -1,0 +1,155 @@
+"""The causes of broken jobs, a closed list: what each cause means, and what to do about it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from nomad_exporter.base.text import printable
+from nomad_exporter.jobs.read.model import PlacementReason
+from nomad_exporter.jobs.read.troubles import Cause, Trouble
+
+
+class Look(Enum):
+    """Where Nomad shows more about a cause."""
+
+    LOGS = auto()
+    ALLOCATION = auto()
+    NODE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class CauseRow:
+    """How a cause is told, and what to do about it."""
+
+    text: str
+    """A fragment, in which ``{task}``, ``{detail}`` and ``{node}`` stand for the values of a ``Trouble``."""
+    advice: str = ""
+    """Replaces the advice of the job's state. It names no task, so that equal faults can share it."""
+    look: Look = Look.ALLOCATION
+    """It applies if an allocation shows the cause. Otherwise the first look is at the job."""
+
+
+CAUSES: Mapping[Cause, CauseRow] = {
+    Cause.EXITED: CauseRow("{task} exited with code {detail}", "Read the log of the task.", Look.LOGS),
+    Cause.KILLED: CauseRow(
+        "{task} was ended by signal {detail}",
+        "Read the log of the task. Signal 9 often comes from the kernel, when the task or the client has run out of "
+        "memory.",
+        Look.LOGS,
+    ),
+    Cause.OUT_OF_MEMORY: CauseRow(
+        "{task} ran out of memory",
+        "Raise memory or memory_max in the resources of the task, or find out why the task needs more.",
+    ),
+    Cause.CHECK_RESTART: CauseRow(
+        "{task} was restarted because a check failed",
+        "Read the log of the task. If the task only starts slowly, raise the grace in its check_restart.",
+        Look.LOGS,
+    ),
+    Cause.UNHEALTHY: CauseRow(
+        "an allocation did not become healthy in time",
+        "Read the checks and the events of the allocation. If it only starts slowly, raise its healthy_deadline.",
+    ),
+    Cause.DRIVER: CauseRow(
+        "the driver could not start {task}",
+        "Check the command and the rest of the task's config. The events of the allocation have the driver's error.",
+    ),
+    Cause.IMAGE: CauseRow(
+        "the image of {task} could not be pulled",
+        "Check the name and the tag of the image, and the client's access to the registry.",
+    ),
+    Cause.ARTIFACT: CauseRow(
+        "an artifact of {task} could not be downloaded",
+        "Check the source and the checksum of the artifact, and whether the client can reach the source.",
+    ),
+    Cause.INVALID_CONFIG: CauseRow(
+        "the driver rejected the config of {task}",
+        "Correct the config of the task. The events of the allocation name the mistake.",
+    ),
+    Cause.SETUP: CauseRow(
+        "the client could not prepare {task}",
+        "Read the events of the allocation. They name the step that failed, such as a volume or the network.",
+    ),
+    Cause.VAULT: CauseRow(
+        "{task} got no token from Vault",
+        "Check that the client can reach Vault, and that the role or the policies of the task exist there.",
+    ),
+    Cause.TEMPLATE_ERROR: CauseRow(
+        "a template of {task} failed",
+        "Correct the template, or let the task read what the template needs. The events of the allocation have the "
+        "error.",
+    ),
+    Cause.TEMPLATE_WAITING: CauseRow(
+        "a template of {task} waits for {detail}",
+        "Create what the template waits for, or let the task read it. The events of the allocation name it.",
+    ),
+    Cause.PRESTART_WAITING: CauseRow(
+        "the prestart {task} has not ended",
+        "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
+        Look.LOGS,
+    ),
+    Cause.PREEMPTED: CauseRow(
+        "an allocation on {node} was preempted by a job of higher priority",
+        "Add capacity, or raise the priority of the job. The allocation shows what has preempted it.",
+    ),
+    Cause.STOPPED: CauseRow(
+        "an allocation on {node} was stopped by a drain or by a user",
+        "Check whether the client is still drained. Make it eligible again when it is ready, or add another client.",
+        Look.NODE,
+    ),
+    Cause.NODE_LOST: CauseRow(
+        "an allocation was lost with the client {node}", "Bring the client back, or add another client.", Look.NODE
+    ),
+    Cause.NODE_DISCONNECTED: CauseRow(
+        "the client {node} is disconnected",
+        "The allocations may still run. Check the network of the client first.",
+        Look.NODE,
+    ),
+    Cause.NO_CPU: CauseRow("no suitable client has enough free CPU"),
+    Cause.NO_MEMORY: CauseRow("no suitable client has enough free memory"),
+    Cause.NO_DISK: CauseRow("no suitable client has enough free disk space"),
+    Cause.NO_NETWORK: CauseRow("no suitable client has the network or the free ports"),
+    Cause.NO_DEVICE: CauseRow("no suitable client has the devices available"),
+    Cause.NO_QUOTA: CauseRow(
+        "the quota of the namespace is used up", "Raise the quota, or stop other jobs of the namespace."
+    ),
+    Cause.NO_DRIVER: CauseRow(
+        "no client has a healthy task driver for the job", "Install, enable or repair the driver on a suitable client."
+    ),
+    Cause.NO_VOLUME: CauseRow(
+        "no client can provide the volumes", "Create the volumes, or free them if another allocation has claimed them."
+    ),
+    Cause.CONSTRAINT: CauseRow("no available client meets the constraints"),
+    Cause.NO_NODES: CauseRow("no client is available in the job's datacenters and node pool"),
+    Cause.NO_MATCH: CauseRow(
+        "no available client matches the job",
+        "Compare the job's datacenters, node pool and constraints with the clients that are ready and eligible.",
+    ),
+    Cause.BLOCKING_RUN: CauseRow("an earlier run has not ended"),
+    Cause.UNKNOWN: CauseRow("the reason is not known"),
+}
+"""The row of every cause. The documentation's table of causes is generated from it."""
+
+PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
+    PlacementReason.CPU: Cause.NO_CPU,
+    PlacementReason.MEMORY: Cause.NO_MEMORY,
+    PlacementReason.DISK: Cause.NO_DISK,
+    PlacementReason.NETWORK: Cause.NO_NETWORK,
+    PlacementReason.DEVICE: Cause.NO_DEVICE,
+    PlacementReason.QUOTA: Cause.NO_QUOTA,
+    PlacementReason.DRIVER: Cause.NO_DRIVER,
+    PlacementReason.VOLUME: Cause.NO_VOLUME,
+    PlacementReason.CONSTRAINT: Cause.CONSTRAINT,
+    PlacementReason.NO_NODES: Cause.NO_NODES,
+    PlacementReason.UNKNOWN: Cause.UNKNOWN,
+}
+
+
+def describe_trouble(trouble: Trouble | None) -> str:
+    """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
+    if trouble is None or trouble.cause is Cause.UNKNOWN or not trouble.origin.allocation_id:
+        return ""
+    text = CAUSES[trouble.cause].text
+    return printable(text.format(task=f"task {trouble.task}", detail=trouble.detail, node=trouble.origin.node_name))

@@ -1,0 +1,99 @@
+"""What the troubles of a job's allocations mean at a certain time, and which of them is the job's cause."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+
+from nomad_exporter.jobs.judge.causes import PLACEMENT_CAUSES, describe_trouble
+from nomad_exporter.jobs.judge.diagnosis import Diagnosis
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, PlacementReason
+from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
+
+START_PATIENCE: Mapping[Cause, float] = {Cause.TEMPLATE_WAITING: 60.0, Cause.PRESTART_WAITING: 120.0}
+"""The seconds without a step after which an allocation does not start, by what the allocation waits for."""
+
+DEFAULT_START_PATIENCE = 300.0
+"""The same for any other wait, such as a download. This is Nomad's default ``healthy_deadline``."""
+
+NEW_VERSION_SECONDS = 600.0
+"""A version that was submitted at most so long before a trouble began is mentioned."""
+
+
+def troubles_of(job: Job, groups: Iterable[Group]) -> list[Trouble]:
+    """Return the troubles of these groups, except those of allocations that had ended before the job's last change."""
+    troubles = (trouble for group in groups for trouble in group.troubles)
+    return [trouble for trouble in troubles if trouble.phase is not Phase.GONE or trouble.last_change >= job.submitted]
+
+
+def crash_loops(job: Job, now: float) -> list[Trouble]:
+    """Return the troubles of the allocations in which a task is crash-looping."""
+    loops = [trouble for group in job.groups if group.wanted != 0 for trouble in group.troubles]
+    loops = [trouble for trouble in loops if now < trouble.loop_until]
+    if job.deployment and job.deployment.status is DeploymentStatus.FAILED:
+        # Nomad replaces no allocation of a failed deployment, whatever it had planned.
+        return [trouble for trouble in loops if trouble.phase is not Phase.AWAITING_REPLACEMENT]
+    return loops
+
+
+def diagnose_loops(loops: list[Trouble]) -> Diagnosis:
+    """Return the state and the cause of a job with these crash loops."""
+    trouble = most_telling(loops)
+    subject = "crash loop of a canary" if trouble and trouble.is_canary else "crash loop"
+    cause = describe_trouble(trouble)
+    return Diagnosis(JobState.CRASH_LOOPING, f"{subject}: {cause}" if cause else subject, trouble)
+
+
+def failed_starts(job: Job, now: float) -> list[Trouble]:
+    """Return the troubles of the allocations that have waited too long for their start."""
+    return [trouble for trouble in troubles_of(job, job.groups) if now >= _start_expected_by(trouble)]
+
+
+def next_change(job: Job, now: float) -> float:
+    """Return the time at which the same troubles may mean something else."""
+    troubles = (trouble for group in job.groups for trouble in group.troubles)
+    times = (time for trouble in troubles for time in (trouble.loop_until, _start_expected_by(trouble)))
+    return min((time for time in times if time > now), default=math.inf)
+
+
+def _start_expected_by(trouble: Trouble) -> float:
+    if trouble.phase is not Phase.STARTING:
+        return math.inf
+    return trouble.last_change + START_PATIENCE.get(trouble.cause, DEFAULT_START_PATIENCE)
+
+
+def most_telling(troubles: Iterable[Trouble]) -> Trouble | None:
+    """Return the trouble that best explains a fault: the one that began last, among those with a known cause."""
+    return max(troubles, key=_how_telling, default=None)
+
+
+def _how_telling(trouble: Trouble) -> tuple[bool, float, str, str]:
+    # Unlike the last change, the beginning does not move with each crash, so two loops do not take turns as the cause.
+    return trouble.cause is not Cause.UNKNOWN, trouble.began, trouble.group, trouble.task
+
+
+def why_queued(job: Job, queued: list[Group]) -> Trouble:
+    """Return the cause for which these groups wait for a client: what has evicted them, or else what is lacking."""
+    eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in EVICTIONS)
+    if eviction:
+        return eviction
+    group = next((group for group in queued if group.placement_reason), queued[0])
+    return Trouble(cause=PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN], group=group.name)
+
+
+def why_disconnected(disconnected: list[Group]) -> Trouble:
+    """Return the cause of these groups, which have allocations on disconnected clients."""
+    troubles = (trouble for group in disconnected for trouble in group.troubles)
+    known = most_telling(trouble for trouble in troubles if trouble.cause is Cause.NODE_DISCONNECTED)
+    return known or Trouble(cause=Cause.NODE_DISCONNECTED, group=disconnected[0].name)
+
+
+def mention_new_version(job: Job, trouble: Trouble | None) -> str:
+    """Say that the job was changed shortly before a trouble of one of its tasks began, if that is so."""
+    if trouble is None or not trouble.task or not job.submitted:
+        return ""
+    if not 0 <= trouble.began - job.submitted <= NEW_VERSION_SECONDS:
+        return ""
+    return f"this began shortly after a new version was submitted at {format_time(job.submitted)}"

@@ -1,0 +1,49 @@
+"""The answers of all endpoints in one read."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from nomad_exporter.jobs.read.details import Details
+from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
+from nomad_exporter.jobs.read.evidence import needs_lifecycles
+from nomad_exporter.jobs.read.run_lists import RunLists
+from nomad_exporter.jobs.read.topics import JobFacts, to_examine
+
+
+@dataclass(frozen=True, slots=True)
+class Answers:
+    """What one read knows about the jobs of a region."""
+
+    job_list: JobList
+    run_lists: RunLists
+    details: Details
+    facts: JobFacts
+    eligible_nodes: frozenset[str] | None
+    """The IDs of the nodes that can get allocations. None if the nodes are not known."""
+
+    def differs_from(self, old: Answers) -> bool:
+        """Return whether any job may have changed since the previous read."""
+        return (
+            self.job_list is not old.job_list
+            or self.run_lists.has_changed
+            or self.facts.has_changed
+            or self.eligible_nodes != old.eligible_nodes
+            or self.details.deployments is not old.details.deployments
+            or self.details.restless.marks != old.details.restless.marks
+            or self.details.restless.is_current != old.details.restless.is_current
+            or self.details.placement_reasons != old.details.placement_reasons
+            or self.details.access.keys() != old.details.access.keys()
+        )
+
+    def has_evidence(self, job: ListedJob) -> bool:
+        """Return whether the allocations that the verdict about a job needs were read since the job last changed."""
+        if not self.details.restless.is_current:
+            return False
+        return all(map(self._is_examined, to_examine(job, self.run_lists, self.details, self.facts.scales.of(job))))
+
+    def _is_examined(self, job: ListedJob) -> bool:
+        allocations = self.facts.allocations.of(job)
+        if allocations is None:
+            return False
+        return not needs_lifecycles(allocations) or self.facts.specifications.of(job) is not None

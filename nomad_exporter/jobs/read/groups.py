@@ -1,0 +1,125 @@
+"""The task groups of a job, joined from the summaries, the counts of ``/scale`` and the allocations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec.structs import replace
+
+from nomad_exporter.jobs.read.answers import Answers
+from nomad_exporter.jobs.read.endpoints.allocations import Allocation
+from nomad_exporter.jobs.read.endpoints.fields import shown
+from nomad_exporter.jobs.read.endpoints.job_list import ListedJob, Summary
+from nomad_exporter.jobs.read.endpoints.scale import GroupScale, Scale
+from nomad_exporter.jobs.read.evidence import with_evidence
+from nomad_exporter.jobs.read.model import Group, JobKind
+
+_NO_ALLOCATIONS = Summary()
+
+
+def counted_groups(job: ListedJob, scale: Scale, answers: Answers) -> tuple[Group, ...]:
+    """Return the task groups of a service or a system job."""
+    # The names come from the counts, because the summaries keep groups that the job no longer has.
+    groups = [_counted_group(job, name, counts, answers) for name, counts in sorted(scale.groups.items())]
+    if job.kind is not JobKind.SYSTEM or not any(counts.running for counts in scale.groups.values()):
+        return tuple(groups)
+    # A system job can have a group for a kind of client that the cluster lacks, or has retired.
+    unused = {shown(name) for name, summary in job.summaries.items() if replace(summary, complete=0) == _NO_ALLOCATIONS}
+    return tuple(group for group in groups if group.running or group.name not in unused)
+
+
+def uncounted_groups(job: ListedJob, answers: Answers) -> tuple[Group, ...]:
+    """Return the task groups of a service or a system job whose counts were not read."""
+    return tuple(replace(_from_summary(job, name, answers), running=None) for name in sorted(job.summaries))
+
+
+def batch_groups(owners: Iterable[ListedJob], answers: Answers) -> tuple[Group, ...]:
+    """Return the task groups of one batch job, or the sums of the task groups of a job's active runs."""
+    by_name: dict[str, list[Group]] = {}
+    for owner in owners:
+        for name in owner.summaries:
+            group = _with_allocations(_from_summary(owner, name, answers), owner, answers)
+            by_name.setdefault(name, []).append(group)
+    return tuple(_sum(by_name[name]) for name in sorted(by_name))
+
+
+def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
+    """Return the names of the nodes on which the allocation of a system job has failed and was not replaced."""
+    names = {}
+    for allocation in answers.facts.allocations.last_known(job) or ():
+        # What has failed in an older version may no longer be wanted, for example because of a new constraint.
+        is_wanted = allocation.desired_status == "run" and not allocation.is_outdated
+        # A failed allocation stays as it is when its node is drained or removed.
+        is_eligible = answers.eligible_nodes is None or allocation.origin.node_id in answers.eligible_nodes
+        if allocation.status == "failed" and is_wanted and is_eligible:
+            names[allocation.origin.node_id] = allocation.origin.node_name
+    return tuple(sorted(names.values()))
+
+
+def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answers) -> Group:
+    group = _from_summary(job, name, answers)
+    group = replace(group, wanted=counts.desired, running=counts.running, unhealthy=counts.unhealthy)
+    if job.kind is JobKind.SYSTEM:
+        group = replace(
+            group,
+            # The count of a system job is for each node, and only the scheduler knows the number of suitable nodes.
+            wanted=0 if counts.desired == 0 else None,
+            # Each starting allocation of a system job is a missing one, so a summary that has drifted must not count.
+            starting=min(group.starting, max(0, counts.placed - counts.running)),
+            is_drained=counts.placed == 0 and _was_drained(job, group, answers),
+        )
+    return _with_allocations(group, job, answers)
+
+
+def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
+    """Return whether a drain has ended the newest allocation of a group, and no client has been waiting for one."""
+    allocations = _of_group(answers.facts.allocations.of(job) or (), group)
+    if group.queued or group.disconnected or not allocations:
+        return False
+    eligible_nodes = answers.eligible_nodes or frozenset()
+    if any(allocation.origin.node_id in eligible_nodes and not allocation.is_outdated for allocation in allocations):
+        return False
+    newest = max(allocations, key=lambda allocation: allocation.changed)
+    return newest.is_migrated and newest.status == "complete" and newest.changed >= job.submitted
+
+
+def _with_allocations(group: Group, owner: ListedJob, answers: Answers) -> Group:
+    """Return a group with what the allocations of its job or its run show, if they were read."""
+    allocations = answers.facts.allocations.last_known(owner)
+    if not allocations:
+        return group
+    examined = with_evidence(group, _of_group(allocations, group), answers.facts.specifications.of(owner))
+    if answers.facts.allocations.of(owner) is None:
+        # An old answer must not correct new counts. But a crash loop has not ended just because a read was late.
+        return replace(group, troubles=examined.troubles)
+    return examined
+
+
+def _of_group(allocations: Iterable[Allocation], group: Group) -> list[Allocation]:
+    return [allocation for allocation in allocations if allocation.group == group.name]
+
+
+def _from_summary(owner: ListedJob, name: str, answers: Answers) -> Group:
+    summary = owner.summaries.get(name, _NO_ALLOCATIONS)
+    queued = 0 if owner.is_stopped else max(0, summary.queued)
+    return Group(
+        name=shown(name),
+        running=max(0, summary.running),
+        starting=max(0, summary.starting),
+        queued=queued,
+        disconnected=max(0, summary.unknown),
+        placement_reason=answers.details.placement_reasons.get((owner.key, name)) if queued else None,
+    )
+
+
+def _sum(groups: Sequence[Group]) -> Group:
+    reasons = [group.placement_reason for group in groups if group.placement_reason]
+    return Group(
+        name=groups[0].name,
+        running=sum(group.running or 0 for group in groups),
+        starting=sum(group.starting for group in groups),
+        queued=sum(group.queued for group in groups),
+        disconnected=sum(group.disconnected for group in groups),
+        placement_reason=reasons[-1] if reasons else None,
+        troubles=tuple(trouble for group in groups for trouble in group.troubles),
+    )

@@ -1,0 +1,93 @@
+"""Troubles as values: why an allocation does not work, with a cause from a closed list. No value has Nomad's text."""
+
+from __future__ import annotations
+
+from enum import Enum, StrEnum, auto
+
+from msgspec import Struct
+
+
+class Cause(StrEnum):
+    """Why a job is broken. The value is the label ``cause`` of ``nomad_job_cause``."""
+
+    EXITED = "exited"
+    KILLED = "killed"
+    OUT_OF_MEMORY = "out_of_memory"
+    CHECK_RESTART = "check_restart"
+    UNHEALTHY = "unhealthy"
+
+    DRIVER = "driver"
+    IMAGE = "image"
+    ARTIFACT = "artifact"
+    INVALID_CONFIG = "invalid_config"
+    SETUP = "setup"
+    VAULT = "vault"
+    TEMPLATE_ERROR = "template_error"
+    TEMPLATE_WAITING = "template_waiting"
+    PRESTART_WAITING = "prestart_waiting"
+
+    PREEMPTED = "preempted"
+    STOPPED = "stopped"
+    NODE_LOST = "node_lost"
+    NODE_DISCONNECTED = "node_disconnected"
+
+    NO_CPU = "no_cpu"
+    NO_MEMORY = "no_memory"
+    NO_DISK = "no_disk"
+    NO_NETWORK = "no_network"
+    NO_DEVICE = "no_device"
+    NO_QUOTA = "no_quota"
+    NO_DRIVER = "no_driver"
+    NO_VOLUME = "no_volume"
+    CONSTRAINT = "constraint"
+    NO_NODES = "no_nodes"
+    NO_MATCH = "no_match"
+
+    BLOCKING_RUN = "blocking_run"
+    UNKNOWN = "unknown"
+
+
+EVICTIONS = frozenset({Cause.PREEMPTED, Cause.STOPPED, Cause.NODE_LOST})
+"""The causes that end an allocation from outside, although its tasks have worked."""
+
+
+class Origin(Struct, frozen=True, kw_only=True, gc=False):
+    """The allocation in which something has happened."""
+
+    allocation_id: str = ""
+    node_id: str = ""
+    node_name: str = ""
+
+
+class Phase(Enum):
+    """What a troubled allocation is doing now."""
+
+    RUNNING = auto()
+    """Its main tasks and sidecars run."""
+    STARTING = auto()
+    """It waits for the start or the restart of a task."""
+    AWAITING_REPLACEMENT = auto()
+    """It has failed, and Nomad has planned to reschedule it."""
+    GONE = auto()
+    """It has ended or is disconnected, and nothing is known to take its place."""
+
+
+class Trouble(Struct, frozen=True, kw_only=True, gc=False):
+    """Why an allocation does not work, or has not worked a moment ago. Times are Unix timestamps."""
+
+    cause: Cause
+    group: str
+    task: str = ""
+    """Empty if the cause concerns the whole allocation."""
+    detail: str = ""
+    """The exit code, the signal, or the kind of thing for which a template waits."""
+    origin: Origin = Origin()
+    """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
+    phase: Phase = Phase.GONE
+    is_canary: bool = False
+    began: float = 0.0
+    """When the first known sign of the trouble appeared."""
+    last_change: float = 0.0
+    """When the allocation last made a step, such as a start, a failure or its end."""
+    loop_until: float = 0.0
+    """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""

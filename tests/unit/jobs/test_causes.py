@@ -1,0 +1,251 @@
+"""From the allocations that Nomad lists to the state and the cause of their job."""
+
+import json
+
+import pytest
+
+from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.read import session
+from nomad_exporter.jobs.read.endpoints import allocations as allocations_endpoint
+from nomad_exporter.nomad.reply import Reply
+from tests.support.job_server import RECORDING, START, JobServer, allocation
+from tests.support.task_events import crash, event, restart, running_since, task
+
+SIDECAR = {"Hook": "prestart", "Sidecar": True}
+
+
+@pytest.fixture
+def server():
+    return JobServer()
+
+
+def verdict_of(server, job_id="web", **options):
+    return judge_job(server.read_job(job_id, **options), server.now.wall)
+
+
+def recorded(version, name):
+    """Return the allocations of a job on a real Nomad, which was broken in the way that its name says."""
+    path = RECORDING.with_name(f"{version}-allocations.json")
+    return json.loads(path.read_text(encoding="utf-8"))[name]
+
+
+def put_recorded(server, version, name):
+    allocations = [{**each, "TaskGroup": "app"} for each in recorded(version, name)]
+    newest = max(allocations, key=lambda each: each["CreateIndex"])
+    count = {"pending": "Starting"}.get(newest["ClientStatus"], newest["ClientStatus"].title())
+    summary = {count: 1, "Queued": int(count == "Complete")}
+    server.put("web", summary=summary)
+    server.tasks["web"] = [{"Name": "app"}, {"Name": "wait", "Lifecycle": {"Hook": "prestart"}}]
+    server.stir("web", *allocations)
+    return newest["ModifyTime"] / 10**9
+
+
+@pytest.mark.parametrize(
+    ("version", "name", "state", "cause", "task_name"),
+    [
+        ("2.0.5", "artifact", "not_running", "artifact", "app"),
+        ("2.0.5", "bad-config", "not_running", "invalid_config", "app"),
+        ("2.0.5", "check-restart", "not_running", "check_restart", "app"),
+        ("2.0.5", "crash-loop", "crash_looping", "exited", "app"),
+        ("2.0.5", "disconnected", "disconnected", "node_disconnected", ""),
+        ("2.0.5", "driver-failure", "not_running", "driver", "app"),
+        ("2.0.5", "exit-code", "not_running", "exited", "app"),
+        ("2.0.5", "exit-zero", "not_running", "exited", "app"),
+        ("2.0.5", "lost", "not_running", "node_lost", ""),
+        ("2.0.5", "oom-exec", "not_running", "out_of_memory", "app"),
+        ("2.0.5", "oom-raw-exec", "not_running", "killed", "app"),
+        ("2.0.5", "preempted", "unplaceable", "preempted", ""),
+        ("2.0.5", "prestart-fails", "not_running", "exited", "migrate"),
+        ("2.0.5", "prestart-hangs", "not_starting", "prestart_waiting", "wait"),
+        ("2.0.5", "rescheduled", "crash_looping", "exited", "app"),
+        ("2.0.5", "sibling-fails", "not_running", "exited", "helper"),
+        ("2.0.5", "signal", "not_running", "killed", "app"),
+        ("2.0.5", "template-denied", "not_starting", "template_waiting", "app"),
+        ("2.0.5", "template-error", "not_running", "template_error", "app"),
+        ("2.0.5", "template-missing", "not_starting", "template_waiting", "app"),
+        ("1.4.14", "consul-key-missing", "not_starting", "template_waiting", "app"),
+        ("1.4.14", "exit-code", "not_running", "exited", "app"),
+        ("1.4.14", "prestart-hangs", "not_starting", "prestart_waiting", "wait"),
+        ("1.4.14", "template-missing", "not_starting", "template_waiting", "app"),
+    ],
+)
+def test_real_allocations_give_their_cause_and_none_of_their_text(server, version, name, state, cause, task_name):
+    changed = put_recorded(server, version, name)
+
+    verdict = judge_job(server.read_job("web"), changed + 120)
+
+    assert (verdict.state, verdict.cause, verdict.trouble.task) == (state, cause, task_name)
+    kept = repr((server.previous, server.previous.memory.answers.facts, verdict))
+    events = [
+        each for one in recorded(version, name) for state in one["TaskStates"].values() for each in state["Events"]
+    ]
+    assert not [each for each in events if len(each["DisplayMessage"]) > 10 and each["DisplayMessage"] in kept]
+    assert "MADE-UP" not in kept
+
+
+def test_real_allocations_that_work_have_no_trouble(server):
+    server.put("web", wanted=2)
+    server.stir("web", *({**each, "TaskGroup": "app"} for each in recorded("2.0.5", "web")))
+
+    assert verdict_of(server).state == "running"
+
+
+@pytest.mark.parametrize(
+    ("app", "state"),
+    [
+        (running_since(25, *crash(0, 10)), "running"),
+        (running_since(25, *crash(0, 5), *crash(10, 15)), "crash_looping"),
+        (running_since(25, *crash(-3000, -2000), *crash(-1985, 10)), "running"),
+        (running_since(-31, *crash(-60, -55), *crash(-50, -45)), "running"),
+        (running_since(-49, *crash(-170, -130), *crash(-110, -70)), "crash_looping"),
+        (running_since(25, *restart(0, 5, "User requested"), *restart(10, 15, "User requested")), "running"),
+        (running_since(25, *restart(0, 5, "Template with change_mode restart"), *crash(10, 15)), "running"),
+        (running_since(25, *restart(0, 5, "healthcheck: x"), *restart(10, 15, "healthcheck: x")), "crash_looping"),
+    ],
+    ids=[
+        "one crash",
+        "two crashes",
+        "two crashes far apart",
+        "has run for a minute",
+        "slow loop",
+        "restarts by a user",
+        "restart by a template",
+        "restarts by a check",
+    ],
+)
+def test_running_task_loops_if_it_has_failed_twice_and_not_run_well_since(server, app, state):
+    server.put("web")
+    server.stir("web", allocation("running", ended=START + 25, TaskStates={"app": app}))
+
+    assert verdict_of(server).state == state
+
+
+def test_loop_ends_by_time_although_nothing_changes_in_nomad(server):
+    server.put("web")
+    app = running_since(25, *crash(0, 5), *crash(10, 15))
+    server.stir("web", allocation("running", ended=START + 25, TaskStates={"app": app}))
+
+    assert [verdict_of(server).state for _ in range(3)] == ["crash_looping", "crash_looping", "running"]
+
+
+def test_clock_of_a_client_that_is_ahead_does_not_prolong_a_loop(server):
+    server.put("web")
+    app = running_since(3625, *crash(3600, 3605), *crash(3610, 3615))
+    server.stir("web", allocation("running", ended=START + 25, TaskStates={"app": app}))
+
+    assert verdict_of(server, after=90).state == "running"
+
+
+@pytest.mark.parametrize(("version", "state"), [(0, "crash_looping"), (1, "running")])
+def test_replacement_inherits_the_loop_unless_it_is_a_new_version(server, version, state):
+    failing = task("dead", *crash(0, 5), event("Started", 10), event("Not Restarting", 15, FailsTask=True), failed=True)
+    replacement = allocation("running", created=2, version=version, ended=START + 25)
+    server.put("web", summary={"Running": 1, "Failed": 1})
+    server.allocations["web"] = [
+        allocation("failed", desired="stop", TaskStates={"app": failing}),
+        {**replacement, "TaskStates": {"app": running_since(25)}},
+    ]
+
+    verdict = verdict_of(server)
+
+    assert verdict.state == state
+    assert verdict.ok or verdict.trouble.origin.allocation_id == "00000001-c1"
+
+
+@pytest.mark.parametrize(
+    ("lifecycle", "other", "state"),
+    [
+        (SIDECAR, task("pending", *crash(0, 5), *crash(20, 25)), "crash_looping"),
+        (SIDECAR, task("pending", *crash(0, 5)), "starting"),
+        ({"Hook": "poststop"}, task("pending"), "running"),
+        ({"Hook": "prestart"}, task("dead", event("Started", 0), event("Terminated", 1)), "running"),
+    ],
+)
+def test_allocation_works_only_if_its_main_tasks_and_sidecars_run(server, lifecycle, other, state):
+    server.put("web")
+    server.tasks["web"] = [{"Name": "app"}, {"Name": "other", "Lifecycle": lifecycle}]
+    assert verdict_of(server, after=1).state == "running"
+
+    server.stir("web", allocation("running", TaskStates={"app": running_since(0), "other": other}))
+
+    assert verdict_of(server).state == state
+
+
+def test_job_with_a_restless_allocation_is_asked_for_only_when_it_changes(server):
+    server.put("web")
+    server.stir("web", allocation("running", TaskStates={"app": running_since(25, *crash(0, 10))}))
+    server.read()
+    server.read()
+    assert server.paths_with("allocations") == ["/v1/allocations?namespace=*&task_states=false&prefix=00000000&stale"]
+
+    server.allocations_index += 1
+    server.read()
+
+    assert len(server.paths_with("/v1/allocations")) == 2
+    assert not server.paths_with("/web/allocations")
+
+
+def test_job_is_not_ok_while_the_restless_allocations_cannot_be_read(server):
+    server.put("web")
+    server.faults["/v1/allocations"] = Reply(500, b"rpc error")
+
+    assert verdict_of(server).state == "unread"
+    assert server.previous.failure.status == 500
+
+
+def test_nomad_that_rejects_the_filter_lists_all_live_allocations(server):
+    server.put("web")
+    server.stir("web", allocation("running", TaskStates={"app": running_since(25, *crash(0, 5), *crash(10, 15))}))
+    server.faults["any%20TaskStates"] = Reply(400, b"failed to read filter expression")
+
+    assert verdict_of(server).state == "crash_looping"
+    assert server.previous.failure is None
+
+
+def test_loop_lasts_while_the_next_answer_has_to_wait(server, monkeypatch):
+    looping = allocation("pending", TaskStates={"app": task("pending", *crash(0, 5), *crash(20, 25))})
+    server.put("web", summary={"Starting": 1})
+    server.allocations["web"] = [looping]
+    server.read()
+    server.put("web")
+    monkeypatch.setattr(session, "MAX_SINGLE_REQUESTS", 1)
+    server.stir("web", looping)
+
+    verdict = verdict_of(server)
+
+    assert not server.paths_with("/web/allocations")
+    assert (verdict.state, verdict.condition) == ("crash_looping", "down")
+
+
+def test_tasks_of_a_huge_job_are_not_read(server, monkeypatch):
+    monkeypatch.setattr(allocations_endpoint, "DETAILED_LIMIT", 1)
+    server.put("logs", Type="system", summary={"Running": 2, "Failed": 1})
+    server.allocations["logs"] = [allocation("failed")]
+
+    assert verdict_of(server, "logs").state == "missing_on_node"
+    assert not server.paths_with("/logs/allocations")
+
+
+def test_promotion_is_seen_although_it_moves_no_index(server):
+    for number in range(100):
+        server.put(f"other-{number}")
+    server.put("web", scale={"Running": 0, "Placed": 0, "Healthy": 0})
+    server.deploy("web", "running")
+    server.allocations["web"] = [allocation("running", DeploymentStatus={"Canary": True})]
+    assert server.read_job("web").groups[0].canaries == 1
+
+    server.scales["default", "web"].update(Running=1, Placed=1, Healthy=1)
+    server.allocations["web"] = [allocation("running")]
+
+    (group,) = server.read_job("web").groups
+    assert (group.running, group.canaries) == (1, 0)
+
+
+@pytest.mark.parametrize(("eligible", "state"), [(frozenset(), "drained"), (frozenset({"id-c1"}), "not_running")])
+def test_system_job_is_drained_until_its_client_is_eligible_again(server, eligible, state):
+    server.put("logs", Type="system", summary={"Complete": 1})
+    stopped = task("dead", event("Started", 0), event("Killing", 5), event("Terminated", 5))
+    migrated = {"DesiredTransition": {"Migrate": True}, "TaskStates": {"app": stopped}}
+    server.allocations["logs"] = [allocation("complete", desired="stop", **migrated)]
+
+    assert verdict_of(server, "logs", eligible_nodes=eligible).state == state
