@@ -31,7 +31,7 @@ groups:
             or nomad:job_problem:info
               and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_jobs[3m])
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
-            or last_over_time(nomad:job_problem:info{state="failed"}[10m])
+            or last_over_time(nomad:job_problem:info{state=~"failed|interrupted"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
           )
@@ -96,12 +96,15 @@ groups:
             {{- range $i, $group := sortByLabel "task_group" $short }}{{ if $i }},{{ else }} has{{ end }} {{ printf "%.0f" .Value }}
             {{- with printf `max(nomad_job_allocations_wanted{%s, task_group=%q})` $job .Labels.task_group | query }}
             of {{ . | first | value | printf "%.0f" }}{{ end }} running in group {{ .Labels.task_group }}
-            {{- else }} has had too few running allocations{{ end }}
+            {{- else }}{{ if printf `nomad:job_problem:info{%s, condition="faulty"}` $job | query }} has an allocation that does not work
+            {{- else }} has had too few running allocations{{ end }}{{ end }}
             {{- with printf `max(nomad_job_missing_nodes{%s}) > 0` $job | query }}; nodes on which it has failed: {{ . | first | value }}{{ end }}
             {{- with printf `nomad:job_problem:info{%s}` $job | query }}{{ $state := . | first | label "state" }}
             {{- if eq $state "given_up" }}; Nomad has given up
             {{- else if eq $state "unplaceable" }}; Nomad finds no client
             {{- else if eq $state "disconnected" }}; allocations on disconnected clients may still run
+            {{- else if eq $state "crash_looping" }}; a task is crash-looping
+            {{- else if eq $state "not_starting" }}; a task does not start
             {{- else if eq $state "starting" "replacing" }}; an allocation is starting
             {{- else if eq $state "not_running" }}; no allocation is starting
             {{- else if eq $state "unhealthy" }}; allocations have not become healthy
@@ -126,11 +129,14 @@ groups:
           severity: warning
         annotations: *down
 
-      # The default progress_deadline of a deployment. Short times without a starting allocation count, too.
+      # The default progress_deadline of a deployment. Short times without a starting allocation count, too. So do a
+      # canary, a batch job and a run that do not get going.
       - alert: NomadJobNotStarting
         expr: |
           nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{condition=~"down|starting"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad:job_problem:info{condition=~"down|starting"} or nomad:job_problem:info{state=~"crash_looping|not_starting", condition="faulty"}
+          )
           unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
         for: 10m
         keep_firing_for: 5m
@@ -148,7 +154,9 @@ groups:
       - alert: NomadJobNotStarting
         expr: |
           nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{condition=~"down|starting"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad:job_problem:info{condition=~"down|starting"} or nomad:job_problem:info{state=~"crash_looping|not_starting", condition="faulty"}
+          )
           unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
         for: 10m
         keep_firing_for: 5m
@@ -198,7 +206,7 @@ groups:
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             has allocations that find no client
-            {{- with printf `sum(max by (task_group) (nomad_job_allocations_queued{%s}))` $job | query }}: {{ . | first | value }}{{ end }}
+            {{- with printf `sum(max by (task_group) (nomad_job_allocations_queued{%s})) > 0` $job | query }}: {{ . | first | value }}{{ end }}
             {{- with printf `group by (reason) (nomad_job_placement_failure{%s, reason!="unknown"})` $job | query }}
             (reason:{{ range sortByLabel "reason" . }} {{ .Labels.reason }}{{ end }}){{ end }}.
           description: >-
@@ -337,7 +345,7 @@ groups:
       - alert: NomadPeriodicJobFailed
         expr: |
           nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="failed"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
           and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="periodic"}
         for: 1m
         keep_firing_for: 5m
@@ -348,7 +356,7 @@ groups:
             {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
             A run of the periodic job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            has failed
+            {{ if printf `nomad:job_problem:info{%s, state="interrupted"}` $job | query }}was interrupted{{ else }}has failed{{ end }}
             {{- with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="failure"})` $job | query }}
             (launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}){{ end }}.
             {{ with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="success"})` $job | query -}}
@@ -363,7 +371,7 @@ groups:
       - alert: NomadPeriodicJobFailed
         expr: |
           nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="failed"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
           and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="periodic"}
         for: 1m
         keep_firing_for: 5m
@@ -408,20 +416,25 @@ groups:
           severity: warning
         annotations: *periodic-overdue
 
-      # The alert lasts until the job is run again, stopped, or collected as garbage.
+      # The alert lasts until the job is run again, stopped, or collected as garbage. For a parameterized job, it lasts
+      # until a run succeeds.
       - alert: NomadBatchJobFailed
         expr: |
           nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="failed"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="batch"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind=~"batch|parameterized"}
         for: 1m
         keep_firing_for: 5m
         labels:
           severity: critical
         annotations: &batch-failed
           summary: >-
-            The batch job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            has failed, and Nomad does not try it again.
+            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ if printf `nomad_job_info{%s, kind="parameterized"}` $job | query }}A dispatched run of the{{ else }}The batch{{ end }}
+            job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            {{ if printf `nomad:job_problem:info{%s, state="interrupted"}` $job | query }}was interrupted{{ else }}has failed{{ end }},
+            and Nomad does not try it again.
           description: >-
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
@@ -431,8 +444,8 @@ groups:
       - alert: NomadBatchJobFailed
         expr: |
           nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="failed"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="batch"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind=~"batch|parameterized"}
         for: 1m
         keep_firing_for: 5m
         labels:

@@ -84,6 +84,16 @@ SUMMARIES = {
         "NomadJobNotStarting",
         "Job @ has 0 of 1 running in group api; an allocation is starting.",
     ),
+    "loop": (
+        job("crash_looping", "down", *group("api", running=1, wanted=1)),
+        "NomadJobDown",
+        "Job @ has had too few running allocations; a task is crash-looping.",
+    ),
+    "waiting-canary": (
+        job("not_starting", "faulty", *group("api", running=2, wanted=2)),
+        "NomadJobNotStarting",
+        "Job @ has an allocation that does not work; a task does not start.",
+    ),
     "system-nowhere": (
         job("not_running", "down", *group("logs", running=0), "missing_nodes{} 0", kind="system"),
         "NomadJobDown",
@@ -140,6 +150,16 @@ SUMMARIES = {
         "NomadPeriodicJobOverdue",
         "The periodic job @ has missed a launch that was due at 2026-06-01 13:00 UTC, because an earlier run has not "
         "ended. The last successful run was launched at 2026-06-01 12:00 UTC.",
+    ),
+    "drained-backup": (
+        job("interrupted", "faulty", kind="periodic"),
+        "NomadPeriodicJobFailed",
+        "A run of the periodic job @ was interrupted. No successful run is known.",
+    ),
+    "convert": (
+        job("interrupted", "faulty", kind="parameterized"),
+        "NomadBatchJobFailed",
+        "A dispatched run of the job @ was interrupted, and Nomad does not try it again.",
     ),
     "import": (
         job("failed", "faulty", kind="batch"),

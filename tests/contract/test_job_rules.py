@@ -79,6 +79,7 @@ CRITICAL = "critical{}"
 FAULTS = (
     ("JobDown", 1, "given_up down", "service", ()),
     ("JobNotStarting", 10, "starting starting", "service", ()),
+    ("JobNotStarting", 10, "crash_looping faulty", "batch", ()),
     ("JobDegraded", 5, "partly_running degraded", "service", ()),
     ("JobUnplaceable", 10, "unplaceable faulty", "batch", ()),
     ("DeploymentFailed", 1, "deployment_failed faulty", "service", (FAILED,)),
@@ -90,6 +91,7 @@ FAULTS = (
     ("PeriodicJobOverdue", 5, "overdue faulty", "periodic", ()),
     ("PeriodicJobOverdue", 5, "run_hangs faulty", "periodic", ()),
     ("BatchJobFailed", 1, "failed faulty", "batch", ()),
+    ("BatchJobFailed", 1, "interrupted faulty", "parameterized", ()),
 )
 """An alert, the minutes after which it fires, and the phase, the kind and the facts of the job that raises it."""
 
