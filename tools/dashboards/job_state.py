@@ -47,7 +47,9 @@ def count_tile(condition: Condition, description: str) -> Builder[Panel]:
 COUNT_UNMONITORED = f"count({UNMONITORED_REGIONS})\nor 0 * group(nomad_cluster_jobs)"
 
 TILES = [
-    count_tile(Condition.DOWN, "Jobs with a task group that should run, and has no running or starting allocation."),
+    count_tile(
+        Condition.DOWN, "Jobs with a task group that should run, and has no allocation that runs steadily or starts."
+    ),
     count_tile(Condition.STARTING, "Jobs with a task group that runs nowhere, but has a starting allocation."),
     count_tile(Condition.DEGRADED, "Jobs that run, but with fewer allocations than they should."),
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),

@@ -66,7 +66,7 @@ EVIDENCE = f"(group({JUDGED}) or sum(nomad_cluster_jobs) == 0)"
 """One series if a selected job was judged, or if the regions are known to have no jobs."""
 
 DOWN_JOBS = f"{ranks(PROBLEMS)} >= {RANKS[Condition.STARTING]}"
-"""The jobs with a task group that runs nowhere. A job that keeps crashing alternates between down and starting."""
+"""The jobs with a task group that runs nowhere. A job can alternate between down and starting."""
 
 IMPAIRED_JOBS = f"{ranks(PROBLEMS)} < {RANKS[Condition.STARTING]}"
 
@@ -112,15 +112,14 @@ def attention_table() -> Builder[Panel]:
     """Return a table of the jobs that are not OK, the worst first."""
     problem = 'nomad_job_state{condition!~"ok|unknown"}'
     of_problems = f"\nand on ({JOB}) {problem}"
-    obstacle = single(f"group by ({JOB}, reason) (nomad_job_placement_failure)", by=JOB)
+    cause = single(f'group by ({JOB}, cause) (nomad_job_cause{{cause!="unknown"}})', by=JOB)
     # This reads the history of the few jobs with a problem, and not that of the many jobs that are well.
     without_problem = f"""{problem} @ end()
 unless on ({JOB}) nomad_job_state{{condition!="ok"}}
 and on ({CLUSTER}) nomad_cluster_jobs"""
     return table(
         "Jobs that need attention",
-        "docs/jobs.md explains each state. Only services have a wanted count. "
-        "Obstacle is why Nomad cannot place an allocation, and needs read-job.",
+        "docs/jobs.md explains each state and each cause. Only services have a wanted count.",
         [
             Value("Condition", f"{STATE} != {RANKS[Condition.OK]}\n{OR_UNMONITORED}", states=CONDITIONS),
             *JOB_COLUMNS,
@@ -128,8 +127,8 @@ and on ({CLUSTER}) nomad_cluster_jobs"""
             Value("Running", allocations("running", merge="min") + of_problems),
             Value("Wanted", allocations("wanted") + of_problems),
             since(without_problem, JOB, problem),
-            Label("Obstacle", "reason", width=150),
-            Value("", obstacle + of_problems),
+            Label("Cause", "cause", width=150),
+            Value("", cause + of_problems),
         ],
         sort=["Condition", "Since"],
         all_clear=AllClear("No job needs attention", EVIDENCE),
