@@ -107,11 +107,23 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "The allocations may still run. Check the network of the client first.",
         Look.NODE,
     ),
-    Cause.NO_CPU: CauseRow("no suitable client has enough free CPU"),
-    Cause.NO_MEMORY: CauseRow("no suitable client has enough free memory"),
-    Cause.NO_DISK: CauseRow("no suitable client has enough free disk space"),
-    Cause.NO_NETWORK: CauseRow("no suitable client has the network or the free ports"),
-    Cause.NO_DEVICE: CauseRow("no suitable client has the devices available"),
+    Cause.NO_CPU: CauseRow(
+        "no suitable client has enough free CPU", "Add or free a suitable client, or lower cpu or cores in the job."
+    ),
+    Cause.NO_MEMORY: CauseRow(
+        "no suitable client has enough free memory", "Add or free a suitable client, or lower the memory of the job."
+    ),
+    Cause.NO_DISK: CauseRow(
+        "no suitable client has enough free disk space",
+        "Add or free a suitable client, or lower the ephemeral_disk of the job.",
+    ),
+    Cause.NO_NETWORK: CauseRow(
+        "no suitable client has the network or the free ports",
+        "Free the static ports of the job or use dynamic ports, and check that a client has the job's network.",
+    ),
+    Cause.NO_DEVICE: CauseRow(
+        "no suitable client has the devices available", "Add a client with the devices, or free them."
+    ),
     Cause.NO_QUOTA: CauseRow(
         "the quota of the namespace is used up", "Raise the quota, or stop other jobs of the namespace."
     ),
@@ -121,8 +133,14 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.NO_VOLUME: CauseRow(
         "no client can provide the volumes", "Create the volumes, or free them if another allocation has claimed them."
     ),
-    Cause.CONSTRAINT: CauseRow("no available client meets the constraints"),
-    Cause.NO_NODES: CauseRow("no client is available in the job's datacenters and node pool"),
+    Cause.CONSTRAINT: CauseRow(
+        "no available client meets the constraints",
+        "Correct the constraints, or make a client that meets them ready and eligible.",
+    ),
+    Cause.NO_NODES: CauseRow(
+        "no client is available in the job's datacenters and node pool",
+        "Correct the datacenters or the node pool of the job, or make a client there ready and eligible.",
+    ),
     Cause.NO_MATCH: CauseRow(
         "no available client matches the job",
         "Compare the job's datacenters, node pool and constraints with the clients that are ready and eligible.",
