@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from msgspec.structs import replace
+
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
@@ -25,6 +27,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
+from tests.support.job_facts import loop
 from tests.support.pages import NOW, fleet, get, handle
 
 
@@ -69,9 +72,9 @@ def region_of(*jobs: Job, name: str = "default/global", age: float = 2.5, **chan
 
 PAYMENTS = service("shop/payments", running=0, status="dead")
 
-MIXED_REGIONS = (
-    region_of(PAYMENTS, service("web", running=1), deployed("frontend", DeploymentStatus.RUNNING), periodic("backup")),
-)
+_LOOPING = replace(service("web"), groups=(Group(name="app", wanted=2, running=1, troubles=(loop(),)),))
+
+MIXED_REGIONS = (region_of(PAYMENTS, _LOOPING, deployed("frontend", DeploymentStatus.RUNNING), periodic("backup")),)
 """Jobs that cause every key of a report."""
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from nomad_exporter.cli import entry
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
+from nomad_exporter.jobs.judge.causes import CAUSES
 from nomad_exporter.jobs.judge.states import JOB_STATES
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
@@ -140,6 +141,15 @@ def job_states() -> str:
     """Return a table of the states of jobs."""
     rows = [(f"`{state}`", code_list(row.conditions), mark_code(row.meaning)) for state, row in JOB_STATES.items()]
     return format_table(("State", "Condition", "Meaning"), rows)
+
+
+def job_causes() -> str:
+    """Return a table of the causes of broken jobs."""
+    rows = []
+    for cause, row in CAUSES.items():
+        text = row.text.format(task="task TASK", detail="…", node="NODE")
+        rows.append((f"`{cause}`", text, mark_code(row.advice)))
+    return format_table(("Cause", "What the message says", "What to do"), rows)
 
 
 def paths() -> str:

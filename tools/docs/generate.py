@@ -18,7 +18,16 @@ from typing import Any
 import yaml
 
 from tools.docs.alerts import alerts
-from tools.docs.exporter import failure_reasons, job_states, limits, metrics, paths, settings, verdict_reasons
+from tools.docs.exporter import (
+    failure_reasons,
+    job_causes,
+    job_states,
+    limits,
+    metrics,
+    paths,
+    settings,
+    verdict_reasons,
+)
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
 from tools.docs.simulator import faults, incidents, job_faults
@@ -56,7 +65,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
     "performance.md": {"limits": limits},
     "metrics.md": {"metrics": metrics},
-    "jobs.md": {"states": job_states},
+    "jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
     "runbooks.md": {"alerts": alerts},
     "demo.md": {"faults": faults, "job-faults": job_faults, "incidents": incidents},

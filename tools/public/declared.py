@@ -24,6 +24,7 @@ from nomad_exporter.jobs.events import JobChange
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, JobKind, Outcome, PlacementReason
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.report.entries import SelectionReason
 from nomad_exporter.jobs.report.survey import Aspect
 from nomad_exporter.metrics.families.discovery import DISCOVERED_STATES
@@ -163,6 +164,7 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_exporter_discovery_refused_agents{reason="*"}': Refusal,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
     'nomad_exporter_polls_total{source="*"}': [source.name for source in ALL_SOURCES],
+    'nomad_job_cause{cause="*"}': Cause,
     'nomad_job_deployment_status{status="*"}': DeploymentStatus,
     'nomad_job_info{kind="*"}': JobKind,
     'nomad_job_periodic_last_result_timestamp_seconds{result="*"}': (Outcome.SUCCESS, Outcome.FAILURE),

@@ -40,7 +40,7 @@ OTHERS = ["2.0.5/no-leader/s3-follower", "2.0.5/frozen/s1-follower"]
 FLEETS = (*([name] for name in (*HEALTHY, *OTHERS)), HEALTHY, [*HEALTHY, *OTHERS])
 """Recorded agents: each alone, those of one cluster, and those of several clusters."""
 
-NAMED_JOBS = ("frontend", "payments", "backup", "unknown")
+NAMED_JOBS = ("frontend", "payments", "web", "backup", "unknown")
 JOB_QUERIES = ("", "job=", *(f"job={job}" for job in NAMED_JOBS))
 
 
