@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from typing import Any
 
 from nomad_sim.model.job_operations import JobOperator
-from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, WEB
-from nomad_sim.model.jobs.specs import Behavior, Key, Spec
+from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, TRANSCODE, WEB
+from nomad_sim.model.jobs.specs import Behavior, Key, Restart, Spec, TaskKind
 
 REPAIR = "repair"
 
@@ -26,8 +27,17 @@ def _run(spec: Spec) -> Change:
     return lambda operator: operator.run(spec)
 
 
-def _behave(key: Key, behavior: Behavior) -> Change:
-    return lambda operator: operator.change_behavior(operator.job(key).spec.with_groups(behavior=behavior))
+def _behave(key: Key, behavior: Behavior, **changes: Any) -> Change:
+    """Return a change of what the tasks of a job do, and of other fields of its groups, without a new version."""
+
+    def apply(operator: JobOperator) -> None:
+        operator.change_behavior(operator.job(key).spec.with_groups(behavior=behavior, **changes))
+
+    return apply
+
+
+def _dispatch(behavior: Behavior) -> Change:
+    return lambda operator: operator.dispatch(TRANSCODE.key, behavior)
 
 
 def _break_one_allocation(key: Key) -> Change:
@@ -53,6 +63,10 @@ def _deploy(spec: Spec) -> Change:
 
 
 _UNHEALTHY_API = API.with_groups(behavior=Behavior.FAILS_CHECK)
+_CART_WITHOUT_VARIABLE = CART.with_groups(behavior=Behavior.WAITS_FOR_TEMPLATE)
+_API_WITH_HANGING_PRESTART = API.with_groups(
+    tasks=(TaskKind.PRESTART, TaskKind.MAIN), behavior=Behavior.HANGS, only_in_task=TaskKind.PRESTART
+)
 
 JOB_FAULTS: Mapping[str, JobFault] = {
     "crash-one": JobFault(
@@ -61,6 +75,18 @@ JOB_FAULTS: Mapping[str, JobFault] = {
     "crash-all": JobFault(
         _behave(PAYMENTS.key, Behavior.EXITS),
         "let all allocations of payments fail, so that Nomad gives up",
+    ),
+    "crash-loop": JobFault(
+        _behave(WEB.key, Behavior.EXITS, restart=Restart.TWICE),
+        "let the tasks of web crash at each start, so that Nomad restarts them twice and then replaces them",
+    ),
+    "leak-memory": JobFault(
+        _behave(WEB.key, Behavior.LEAKS, restart=Restart.FOR_EVER),
+        "let the tasks of web run out of memory once a minute",
+    ),
+    "crash-sidecar": JobFault(
+        _behave(CART.key, Behavior.EXITS, only_in_task=TaskKind.SIDECAR, restart=Restart.FOR_EVER),
+        "let the sidecars of cart crash at each start, while their allocations count as running",
     ),
     "scale-to-zero": JobFault(_run(CART.with_groups(count=0)), "scale cart to 0"),
     "stop": JobFault(_run(replace(CART, is_stopped=True)), "stop cart"),
@@ -74,6 +100,10 @@ JOB_FAULTS: Mapping[str, JobFault] = {
     "deploy-too-big": JobFault(
         _deploy(API.with_groups(is_too_big=True)), "deploy a version of api that fits on no client, and gets stuck"
     ),
+    "hang-prestart": JobFault(_deploy(_API_WITH_HANGING_PRESTART), "deploy a version of api whose prestart task hangs"),
+    "miss-variable": JobFault(
+        _deploy(_CART_WITHOUT_VARIABLE), "deploy a version of cart whose template waits for a variable"
+    ),
     "deploy-canary": JobFault(
         _deploy(replace(API, has_canary=True)), "deploy a canary of api, which waits for its promotion"
     ),
@@ -85,10 +115,18 @@ JOB_FAULTS: Mapping[str, JobFault] = {
     "miss-launches": JobFault(_miss_launches, "let the leader miss the launches of backup"),
     "disable-schedule": JobFault(_run(BACKUP.with_schedule(is_enabled=False)), "disable the schedule of backup"),
     "fail-batch": JobFault(_run(MIGRATE.with_groups(behavior=Behavior.EXITS)), "run migrate again, and let it fail"),
+    "dispatch": JobFault(_dispatch(Behavior.WORKS), "dispatch a run of transcode that succeeds"),
+    "dispatch-failing": JobFault(_dispatch(Behavior.EXITS), "dispatch a run of transcode that fails"),
+    "dispatch-hanging": JobFault(
+        _dispatch(Behavior.HANGS), "dispatch a run of transcode that lasts until a drain of its client kills it"
+    ),
     "fail-on-node": JobFault(_break_one_allocation(LOG_SHIPPER.key), "let log-shipper fail on one client"),
     "collect-garbage": JobFault(
         JobOperator.collect_garbage, "remove ended runs, allocations and deployments, and stopped jobs"
     ),
+    "recount": JobFault(JobOperator.reconcile_summaries, "reconcile the summaries, which forget what was collected"),
+    "save-snapshot": JobFault(JobOperator.save_snapshot, "save a snapshot of the jobs"),
+    "restore-snapshot": JobFault(JobOperator.restore_snapshot, "restore the saved snapshot, so that indexes fall"),
     REPAIR: JobFault(JobOperator.repair, "run a working version of each changed job"),
 }
 """Faults by name. ``REPAIR`` ends all of them."""

@@ -60,6 +60,8 @@ class Version:
     """Whether each update of an allocation moves the index of the list of nodes, as it does since Nomad 1.5."""
     lists_job_meta: bool = True
     """Whether the list of jobs has their ``meta`` on request, as it does since Nomad 1.4.3."""
+    reverses_jobs: bool = True
+    """Whether the list of jobs can be requested in reverse order, as it can since Nomad 1.8."""
     disconnects: bool = True
     """Whether summaries count the allocations on disconnected clients, as they do since Nomad 1.3."""
     several_crons: bool = True
@@ -67,7 +69,7 @@ class Version:
     deployment_times: bool = True
     """Whether deployments have the times of their creation and their last change, as they do since Nomad 1.9.2."""
     unplaced_job_is_running: bool = True
-    """Whether a job that has never found a node has the status ``running``, instead of ``pending``."""
+    """Whether a service that is deployed but runs nowhere has the status ``running``, instead of ``pending``."""
     autopilot_leader: bool = True
     """Whether autopilot health has the leader and the voters."""
     unhealthy_has_content_type: bool = False
@@ -100,6 +102,7 @@ _V1_6 = replace(
     stale_error_has_body=True,
     autopilot_leader=False,
     deployment_times=False,
+    reverses_jobs=False,
 )
 _V1_2 = replace(
     _V1_6,

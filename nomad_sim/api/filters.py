@@ -1,4 +1,4 @@
-"""Filter expressions of lists: the part of Nomad's language that compares fields and joins the comparisons."""
+"""Filter expressions of lists: comparisons of fields, ``and``, ``or``, ``not``, and ``any`` over a collection."""
 
 from __future__ import annotations
 
@@ -6,7 +6,11 @@ import operator
 import re
 from collections import deque
 from collections.abc import Callable, Mapping
+from functools import lru_cache, reduce
 from typing import Any
+
+Fields = Mapping[str, Any]
+Test = Callable[[Fields], bool]
 
 _TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[\w.]+|\S')
 
@@ -20,38 +24,96 @@ _OPERATORS: Mapping[str, Callable[[str, str], object]] = {
 }
 
 
-def matches(expression: str, item: Mapping[str, Any]) -> bool:
+def matches(expression: str, item: Fields) -> bool:
     """Return whether an item matches the expression. Raises ValueError if that is invalid, or has an unknown field."""
-    tokens = deque([*_TOKEN.findall(expression), ""])
-
-    def take(token: str) -> bool:
-        return tokens[0] == token and bool(tokens.popleft())
-
-    def either() -> bool:
-        return both() | (take("or") and either())
-
-    def both() -> bool:
-        return single() & (not take("and") or both())
-
-    def single() -> bool:
-        if take("not"):
-            return not single()
-        if take("("):
-            inner = either()
-            if not take(")"):
-                raise ValueError("missing parenthesis")
-            return inner
-        value, is_negated = item[tokens.popleft()], take("not")
-        text = str(value).lower() if isinstance(value, bool) else str(value)
-        return bool(_OPERATORS[tokens.popleft()](text, _unquote(tokens.popleft()))) != is_negated
-
     try:
-        result = either()
-    except (LookupError, RecursionError, re.error):
+        return _compile(expression)(item)
+    except (LookupError, TypeError, RecursionError, re.error):
         raise ValueError("unknown field or operator") from None
-    if [*tokens] != [""]:
+
+
+@lru_cache(maxsize=64)
+def _compile(expression: str) -> Test:
+    parser = _Parser(expression)
+    test = parser.either()
+    if [*parser.tokens] != [""]:
         raise ValueError("unexpected end")
-    return result
+    return test
+
+
+class _Parser:
+    """Turns the tokens of an expression into tests. Each method reads one rule of the grammar."""
+
+    def __init__(self, expression: str) -> None:
+        self.tokens = deque([*_TOKEN.findall(expression), ""])
+
+    def either(self) -> Test:
+        tests = [self._both()]
+        while self._take("or"):
+            tests.append(self._both())
+        return lambda item: any(test(item) for test in tests)
+
+    def _both(self) -> Test:
+        tests = [self._single()]
+        while self._take("and"):
+            tests.append(self._single())
+        return lambda item: all(test(item) for test in tests)
+
+    def _single(self) -> Test:
+        if self._take("not"):
+            negated = self._single()
+            return lambda item: not negated(item)
+        if self._take("("):
+            inner = self.either()
+            self._expect(")")
+            return inner
+        return self._any() if self._take("any") else self._comparison()
+
+    def _any(self) -> Test:
+        """Read ``COLLECTION as KEY, VALUE { TEST }``. A single name stands for the key of a map, or a list's item."""
+        selector = self.tokens.popleft()
+        self._expect("as")
+        names = [self.tokens.popleft()]
+        if self._take(","):
+            names.append(self.tokens.popleft())
+        self._expect("{")
+        inner = self.either()
+        self._expect("}")
+
+        def test(item: Fields) -> bool:
+            collection = _select(item, selector) or ()
+            if isinstance(collection, Mapping):
+                bindings = [dict(zip(names, pair, strict=False)) for pair in collection.items()]
+            else:
+                bindings = [{names[0]: number, names[-1]: value} for number, value in enumerate(collection)]
+            return any(inner({**item, **binding}) for binding in bindings)
+
+        return test
+
+    def _comparison(self) -> Test:
+        selector = self.tokens.popleft()
+        is_negated = self._take("not")
+        compare = _OPERATORS[self.tokens.popleft()]
+        literal = _unquote(self.tokens.popleft())
+
+        def test(item: Fields) -> bool:
+            value = _select(item, selector)
+            text = str(value).lower() if isinstance(value, bool) else str(value)
+            return bool(compare(text, literal)) != is_negated
+
+        return test
+
+    def _take(self, token: str) -> bool:
+        return self.tokens[0] == token and bool(self.tokens.popleft())
+
+    def _expect(self, token: str) -> None:
+        if not self._take(token):
+            raise ValueError(f"missing {token}")
+
+
+def _select(item: Fields, selector: str) -> Any:
+    """Return the value of a field such as ``task.State``."""
+    return reduce(operator.getitem, selector.split("."), item)
 
 
 def _unquote(token: str) -> str:

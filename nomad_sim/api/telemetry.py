@@ -7,8 +7,8 @@ from uuid import UUID, uuid5
 
 from nomad_sim.api.http import ApiRequest, ApiResponse, error_response
 from nomad_sim.model.agents import Agent
-from nomad_sim.model.jobs.state import COMPLETE, FAILED, PENDING, RUNNING, Job
-from nomad_sim.model.jobs.tasks import memory_kills, restarts
+from nomad_sim.model.jobs.specs import TaskKind
+from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, PENDING, RUNNING, Job
 from nomad_sim.model.nodes import DISCONNECTED, DOWN, READY
 from nomad_sim.model.world import World
 
@@ -129,7 +129,7 @@ def _tasks(world: World, agent: Agent, running: int) -> Iterator[str]:
     memory = {"memory_allocated": TASK_MEMORY * MIB, "memory_rss": TASK_MEMORY * MIB // 2}
     for number in range(running):
         id_ = str(uuid5(UUID(int=0), f"{agent.setup.id} {number}"))
-        yield from _task(LOAD, "default", "main", id_, **cpu, **memory)
+        yield from _task(LOAD, "default", "main", TaskKind.MAIN, id_, **cpu, **memory)
     for job in (*_jobs(world, agent.setup.region), *world.jobs[agent.setup.region].purged):
         yield from _counters(world, agent, job)
 
@@ -139,15 +139,20 @@ def _counters(world: World, agent: Agent, job: Job) -> Iterator[str]:
     namespace, name = job.spec.key
     for each in job.allocations:
         is_expired = not each.is_live and world.now >= each.changed + world.timing.metric_expiry
-        if each.node_id == agent.setup.id and not is_expired:
-            ends = {status: int(each.status == status) for status in (COMPLETE, FAILED)}
-            count = 0 if each.status == FAILED else restarts(each, world.now, world.timing)
-            kills = memory_kills(each, world.now, world.timing)
-            yield from _task(name, namespace, each.group, each.id, restart=count, oom_killed=kills, **ends)
+        if each.node_id != agent.setup.id or is_expired:
+            continue
+        for task in each.tasks:
+            counters = {
+                COMPLETE: int(task.state == DEAD and not task.has_failed),
+                FAILED: int(task.has_failed),
+                "restart": 0 if task.has_failed else task.restarts,
+                "oom_killed": task.memory_kills,
+            }
+            yield from _task(name, namespace, each.group, task.kind, each.id, **counters)
 
 
-def _task(job: str, namespace: str, group: str, allocation_id: str, **values: int) -> list[str]:
-    labels = {"job": job, "namespace": namespace, "task_group": group, "task": "task"}
+def _task(job: str, namespace: str, group: str, task: TaskKind, allocation_id: str, **values: int) -> list[str]:
+    labels = {"job": job, "namespace": namespace, "task_group": group, "task": task.value}
     # A counter exists only after its first increase.
     present = {name: value for name, value in values.items() if value}
     return _lines("client_allocs", present, alloc_id=allocation_id, **labels)

@@ -47,7 +47,7 @@ def install(world: World, region: str, specs: Collection[Spec]) -> None:
 
 
 def put_store(world: World, region: str, after: JobStore) -> None:
-    """Replace the store of a region by one from which jobs were removed."""
+    """Replace the store of a region by one in which no job has new work."""
     known = world.jobs[region]
     world.put_jobs(region, replace(known, store=after, busy=known.busy & frozenset(after.by_key)))
 
@@ -68,7 +68,7 @@ def _run_round(world: World, region: str) -> None:
     nodes_index = world.nodes_index(region)
     known = world.jobs[region]
     if nodes_index and not known.nodes_index:
-        install(world, region, (*catalogue.STANDARD, catalogue.DISPATCHED))
+        install(world, region, (*catalogue.STANDARD, catalogue.TRANSCODE.dispatch(world.now, 0)))
         known = world.jobs[region]
     keys: Iterable[Key] = known.busy
     if nodes_index != known.nodes_index:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from nomad_sim.model import job_loop, operations, raft_loop
 from nomad_sim.model.jobs import catalogue, store, versions
-from nomad_sim.model.jobs.specs import Key, Spec
+from nomad_sim.model.jobs.specs import Behavior, Key, Spec
 from nomad_sim.model.jobs.state import FAILED, Job
 from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.model.world import World
@@ -44,6 +44,14 @@ class JobOperator:
         self._write(versions.with_behavior(job, spec))
         self._pass_on_to_runs(spec)
 
+    def dispatch(self, key: Key, behavior: Behavior = Behavior.WORKS) -> None:
+        """Dispatch a run of a parameterized job that has this behavior. Raises LookupError if the job is stopped."""
+        spec = self.job(key).spec.with_groups(behavior=behavior)
+        if spec.is_stopped:
+            raise LookupError(f"job {key} is stopped")
+        self._propose()
+        self._register(spec.dispatch(self._world.now, self.store.next_index))
+
     def promote(self, key: Key) -> None:
         """Promote the canaries of a job. Raises LookupError if it has no healthy ones."""
         promoted = versions.promote(self.job(key), self._world.now)
@@ -65,8 +73,30 @@ class JobOperator:
         self._propose()
         job_loop.put_store(self._world, self._region, store.collect_garbage(self.store, self._world.now))
 
+    def reconcile_summaries(self) -> None:
+        """Count the allocations and runs again, as ``nomad system reconcile summaries`` does."""
+        self._propose()
+        job_loop.put_store(self._world, self._region, store.reconcile_summaries(self.store))
+
+    def save_snapshot(self) -> None:
+        """Keep the jobs as they are now, as ``nomad operator snapshot save`` does."""
+        self._propose()
+        self._world.put_jobs(self._region, replace(self._world.jobs[self._region], snapshot=self.store))
+
+    def restore_snapshot(self) -> None:
+        """Put the jobs back as they were in the last snapshot. Raises LookupError if none was saved."""
+        known = self._world.jobs[self._region]
+        if known.snapshot is None:
+            raise LookupError("no snapshot was saved")
+        self._propose()
+        restored = store.restore(self.store, known.snapshot)
+        self._world.put_jobs(self._region, replace(known, store=restored, busy=frozenset(restored.by_key)))
+
     def repair(self) -> None:
-        """Register a working version of each standard job that was changed, has failed to deploy or is gone."""
+        """Register a working version of each standard job that was changed, has failed to deploy or is gone.
+
+        If the newest dispatched run has not succeeded, dispatch another run.
+        """
         self._propose()
         for spec in catalogue.STANDARD:
             known = self.store.by_key.get(spec.key)
@@ -74,6 +104,10 @@ class JobOperator:
             if known is None or known.spec != spec or any(each.status == FAILED for each in known.deployments[-2:]):
                 self._register(spec)
                 self._pass_on_to_runs(spec)
+        self._pass_on_to_runs(catalogue.TRANSCODE)
+        runs = self.store.runs_of(catalogue.TRANSCODE.key)
+        if runs and any(each.status == FAILED or each.is_stopped for each in runs[-1].allocations):
+            self.dispatch(catalogue.TRANSCODE.key)
 
     def _register(self, spec: Spec) -> None:
         self._write(versions.register(self.store.by_key.get(spec.key), spec, self._world.now, self.store.next_index))

@@ -56,7 +56,7 @@ class Timing:
     drain_duration: float = 4.0
     """Time until all allocations have left a node that is drained."""
     restart_delay: float = 5.0
-    """Time between two starts of a task that crashes, as its job sets it."""
+    """Time from the failure of a task until its restart, as its job sets it."""
     time_to_fill_memory: float = 60.0
     """Time that a task with a memory leak runs until it is killed."""
     scheduler_interval: float = 1.0
@@ -64,11 +64,11 @@ class Timing:
     task_start: float = 1.0
     """Time from the placement of an allocation until its task runs."""
     batch_duration: float = 2.0
-    """Time that the task of a batch job runs."""
+    """Time that a prestart task, or the task of a batch job, runs."""
     min_healthy_time: float = 10.0
     """Time that a task runs until its allocation is healthy."""
     healthy_deadline: float = 30.0
-    """Time until an allocation whose check fails is unhealthy, as the jobs set it."""
+    """Time until an allocation that has not become healthy is unhealthy, as the jobs set it."""
     progress_deadline: float = 60.0
     """Time without a new healthy allocation until a deployment fails, as the jobs set it."""
     reschedule_delay: float = 30.0

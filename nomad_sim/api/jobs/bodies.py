@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from nomad_sim import go
-from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Group, Schedule, Spec
+from nomad_sim.api.jobs.task_states import SECRET, Json, task_states
+from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Group, Schedule, Spec, TaskKind
 from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, LOST, PENDING, RUNNING, Allocation, Deployment, Job
 from nomad_sim.model.nodes import Nodes
 from nomad_sim.model.timing import Timing
 from nomad_sim.versions import Version
 
-Json = dict[str, Any]
-
-SECRET = "hunter2-must-never-leak"  # noqa: S105  # a marker for tests, which protects nothing
-"""A value in the ``Env`` of every task, which only a token with ``read-job`` can see."""
-
 PRIORITY = 50
-TASK = "task"
 
 NODE_POOL = "all"
 """The built-in pool of all nodes, because the scheduler of the model ignores pools."""
@@ -41,6 +34,12 @@ _CLIENT_DESCRIPTIONS = {
     LOST: "",
 }
 
+_LIFECYCLES = {
+    TaskKind.PRESTART: {"Hook": "prestart", "Sidecar": False},
+    TaskKind.SIDECAR: {"Hook": "prestart", "Sidecar": True},
+    TaskKind.MAIN: None,
+}
+
 _TRANSITIONS = ("ForceReschedule", "Migrate", "MigrateDisablePlacement", "NoShutdownDelay", "Reschedule")
 
 
@@ -50,7 +49,7 @@ def job_stub(job: Job, version: Version, *, has_meta: bool = False) -> Json:
     stub = {
         **_common_job_fields(job, version),
         "Periodic": spec.schedule is not None,
-        "ParameterizedJob": spec.is_parameterized or spec.is_dispatched,
+        "ParameterizedJob": spec.is_parameterized,
         "JobSummary": _summary(job, version),
     }
     return {**stub, "Meta": _meta(spec)} if has_meta and spec.team and version.lists_job_meta else stub
@@ -79,7 +78,7 @@ def whole_job(job: Job, region: str, version: Version) -> Json:
 
 def _common_job_fields(job: Job, version: Version) -> Json:
     spec = job.spec
-    is_unplaced = job.status == RUNNING and bool(job.queued) and not job.allocations
+    is_unplaced = job.is_deploying and not job.live
     fields = {
         "ID": spec.key.id,
         "Name": spec.key.id,
@@ -133,8 +132,9 @@ def _periodic(schedule: Schedule, version: Version) -> Json:
 
 def _task_group(spec: Spec, group: Group) -> Json:
     environment = {"VERSION": str(spec.release), "DATABASE_PASSWORD": SECRET}
-    task = {"Name": TASK, "Driver": "raw_exec", "Config": {"command": "/usr/local/bin/app"}, "Env": environment}
-    return {"Name": group.name, "Count": group.count, "Meta": None, "Tasks": [task]}
+    common = {"Driver": "raw_exec", "Config": {"command": "/usr/local/bin/app"}, "Env": environment}
+    tasks = [{"Name": kind.value, "Lifecycle": _LIFECYCLES[kind], **common} for kind in group.tasks]
+    return {"Name": group.name, "Count": group.count, "Meta": None, "Tasks": tasks}
 
 
 def scale_status(job: Job) -> Json:
@@ -165,8 +165,7 @@ def allocation_stub(job: Job, allocation: Allocation, *, has_task_states: bool) 
     """Return an allocation as the lists have it."""
     spec = job.spec
     number = "0" if spec.type == SYSTEM else allocation.slot
-    states = {PENDING: PENDING, RUNNING: RUNNING}
-    task = {"State": states.get(allocation.status, DEAD), "Failed": allocation.status == FAILED, "Events": []}
+    follow_up = job.uuid(f"follow-up of {allocation.id}") if allocation.is_replacement_planned else ""
     return {
         "ID": allocation.id,
         "Name": f"{spec.key.id}.{allocation.group}[{number}]",
@@ -178,15 +177,15 @@ def allocation_stub(job: Job, allocation: Allocation, *, has_task_states: bool) 
         "NodeID": allocation.node_id,
         "NodeName": allocation.node_name,
         "EvalID": job.uuid(f"evaluation {allocation.create_index}"),
-        "FollowupEvalID": "",
+        "FollowupEvalID": follow_up,
         "NextAllocation": allocation.next_id,
         "DesiredStatus": "stop" if allocation.is_stopped else "run",
         "DesiredDescription": "",
-        "DesiredTransition": dict.fromkeys(_TRANSITIONS),
+        "DesiredTransition": {**dict.fromkeys(_TRANSITIONS), "Migrate": allocation.is_migrated or None},
         "ClientStatus": allocation.status,
         "ClientDescription": _CLIENT_DESCRIPTIONS[allocation.status],
         "DeploymentStatus": None if spec.type == BATCH else _deployment_status(allocation),
-        "TaskStates": {TASK: task} if has_task_states else None,
+        "TaskStates": task_states(allocation) if has_task_states else None,
         "RescheduleTracker": None,
         "PreemptedAllocations": None,
         "PreemptedByAllocation": "",

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Any
 
 from nomad_sim.api.acl import (
     ALL_NAMESPACES,
@@ -19,11 +21,11 @@ from nomad_sim.api.filters import matches
 from nomad_sim.api.forwarding import route_to
 from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, error_response, json_response, parse_bool
 from nomad_sim.api.jobs import bodies
-from nomad_sim.api.jobs.bodies import Json
+from nomad_sim.api.jobs.task_states import Json
 from nomad_sim.api.region import error_reply, query_headers
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.jobs.specs import Key
-from nomad_sim.model.jobs.state import Job
+from nomad_sim.model.jobs.state import Allocation, Job
 from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.model.nodes import Nodes
 from nomad_sim.model.world import World
@@ -67,11 +69,12 @@ class Query:
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """An item of a list. Its body is only built if the item is on the page."""
+    """An item of a list. Its fields are only built for a filter, and its body only if the item is on the page."""
 
+    id: str
     token: str
     """The ``next_token`` of the page that begins with the item."""
-    fields: Json
+    fields: Callable[[], Json]
     """The fields that a filter can test."""
     body: Callable[[], Json]
 
@@ -104,23 +107,31 @@ def _list_jobs(query: Query) -> ApiResponse:
     has_meta = parse_bool(query.request.first("meta")) is True
     items = (
         Item(
+            job.spec.key.id,
             ".".join(job.spec.key),
-            bodies.filterable_job(job, query.version),
+            partial(bodies.filterable_job, job, query.version),
             partial(bodies.job_stub, job, query.version, has_meta=has_meta),
         )
         for job in query.jobs()
     )
-    return _page(query, items, query.store.indexes.jobs)
+    return _page(query, items, query.store.indexes.jobs, order=str, can_reverse=query.version.reverses_jobs)
 
 
 def _list_allocations(query: Query) -> ApiResponse:
     has_task_states = parse_bool(query.request.first("task_states")) is not False
-    found = (
-        bodies.allocation_stub(job, allocation, has_task_states=has_task_states)
-        for job in query.jobs()
-        for allocation in job.allocations
-    )
-    return _page(query, _by_creation(found), query.store.indexes.allocations)
+
+    def item(job: Job, allocation: Allocation) -> Item:
+        stub = partial(bodies.allocation_stub, job, allocation)
+        # A filter sees the tasks, even if the answer leaves them out.
+        return Item(
+            allocation.id,
+            f"{allocation.create_index}.{allocation.id}",
+            fields=partial(stub, has_task_states=True),
+            body=partial(stub, has_task_states=has_task_states),
+        )
+
+    items = (item(job, allocation) for job in query.jobs() for allocation in job.allocations)
+    return _page(query, items, query.store.indexes.allocations)
 
 
 def _list_deployments(query: Query) -> ApiResponse:
@@ -129,36 +140,56 @@ def _list_deployments(query: Query) -> ApiResponse:
         for job in query.jobs()
         for deployment in job.deployments
     )
-    return _page(query, _by_creation(found), query.store.indexes.deployments)
+    return _page(query, map(_item, found), query.store.indexes.deployments)
 
 
 def _list_evaluations(query: Query) -> ApiResponse:
     """Return the blocked evaluations; the model has no others."""
     is_selected = query.request.first("status") in ("", "blocked")
     found = (bodies.blocked_evaluation(job, query.nodes) for job in query.jobs() if job.queued and is_selected)
-    return _page(query, _by_creation(found), query.store.indexes.evaluations)
+    return _page(query, map(_item, found), query.store.indexes.evaluations)
 
 
-def _by_creation(found: Iterable[Json]) -> list[Item]:
-    ordered = sorted(found, key=lambda body: (body["CreateIndex"], body["ID"]))
-    return [Item(f"{body['CreateIndex']}.{body['ID']}", body, body.copy) for body in ordered]
+def _item(body: Json) -> Item:
+    return Item(body["ID"], f"{body['CreateIndex']}.{body['ID']}", body.copy, body.copy)
 
 
-def _page(query: Query, items: Iterable[Item], index: int) -> ApiResponse:
-    """Return the items that match ``prefix`` and ``filter``; with ``per_page``, one page of them."""
+def _order_of_creation(token: str) -> tuple[int, str]:
+    """Return what sorts tokens by the index with which they begin. The IDs after it have the same length."""
+    return len(token), token
+
+
+def _page(
+    query: Query,
+    items: Iterable[Item],
+    index: int,
+    *,
+    order: Callable[[str], Any] = _order_of_creation,
+    can_reverse: bool = True,
+) -> ApiResponse:
+    """Return the items that match ``prefix`` and ``filter``; with ``per_page``, one page of them.
+
+    ``order`` returns the sort key of a token. A page begins at ``next_token``, even if no item has that token.
+    """
     request = query.request
-    selected = [item for item in items if item.fields["ID"].startswith(request.first("prefix"))]
+    selected = [item for item in items if item.id.startswith(request.first("prefix"))]
+    selected.sort(key=lambda item: order(item.token))
     if not query.version.pages:
         return query.response([item.body() for item in selected], index)
+    is_reversed = can_reverse and parse_bool(request.first("reverse")) is True
+    if is_reversed:
+        selected.reverse()
+    if start := request.first("next_token"):
+        is_earlier = operator.gt if is_reversed else operator.lt
+        selected = [item for item in selected if not is_earlier(order(item.token), order(start))]
     if expression := request.first("filter"):
         try:
-            selected = [item for item in selected if matches(expression, item.fields)]
+            selected = [item for item in selected if matches(expression, item.fields())]
         except ValueError as error:
             return error_response(query.version, 400, f"failed to read filter expression: {error}")
-    start = next((number for number, item in enumerate(selected) if item.token == request.first("next_token")), 0)
     size = request.first("per_page")
-    end = start + int(size) if size.isdecimal() and int(size) else len(selected)
-    response = query.response([item.body() for item in selected[start:end]], index)
+    end = int(size) if size.isdecimal() and int(size) else len(selected)
+    response = query.response([item.body() for item in selected[:end]], index)
     token = {"X-Nomad-Nexttoken": selected[end].token} if end < len(selected) else {}
     return replace(response, headers={**response.headers, **token})
 

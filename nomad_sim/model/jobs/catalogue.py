@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
-from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Behavior, Group, Key, Reschedule, Schedule, Spec
+from nomad_sim.model.jobs.specs import (
+    BATCH,
+    SYSTEM,
+    Behavior,
+    Group,
+    Key,
+    Reschedule,
+    Restart,
+    Schedule,
+    Spec,
+    TaskKind,
+)
 
 _ONE_ATTEMPT = (Group(reschedule=Reschedule.NEVER),)
 
 WEB = Spec(Key("default", "web"), groups=(Group(count=3),), team="web")
 API = Spec(Key("default", "api"), groups=(Group(count=2),), team="web")
 PAYMENTS = Spec(Key("shop", "payments"), groups=(Group(count=2, reschedule=Reschedule.NEVER),), team="shop")
-CART = Spec(Key("shop", "cart"), groups=(Group(count=2),), team="shop")
+CART = Spec(Key("shop", "cart"), groups=(Group(count=2, tasks=(TaskKind.SIDECAR, TaskKind.MAIN)),), team="shop")
 LOG_SHIPPER = Spec(Key("default", "log-shipper"), SYSTEM, _ONE_ATTEMPT, team="platform")
 MIGRATE = Spec(Key("shop", "migrate"), BATCH, _ONE_ATTEMPT, team="shop")
 BACKUP = Spec(
@@ -19,13 +30,10 @@ BACKUP = Spec(
     team="platform",
     schedule=Schedule("* * * * *", 60, prohibits_overlap=True),
 )
-TRANSCODE = Spec(Key("default", "transcode"), BATCH, is_parameterized=True)
+TRANSCODE = Spec(Key("default", "transcode"), BATCH, _ONE_ATTEMPT, is_parameterized=True)
 
 STANDARD = (WEB, API, PAYMENTS, CART, LOG_SHIPPER, MIGRATE, BACKUP, TRANSCODE)
 """The jobs that a user has registered in a healthy region."""
-
-DISPATCHED = TRANSCODE.run("dispatch-0-5eed0001")
-"""A run that has ended well."""
 
 TOO_BIG = Spec(Key("default", "too-big"), groups=(Group("main", is_too_big=True),))
 """A job that needs more CPU than any client has."""
@@ -33,13 +41,13 @@ TOO_BIG = Spec(Key("default", "too-big"), groups=(Group("main", is_too_big=True)
 CRASHES = Spec(
     Key("default", "crashes"),
     groups=(
-        Group("replaced", behavior=Behavior.CRASHES, reschedule=Reschedule.AT_ONCE),
-        Group("restarted", behavior=Behavior.RESTARTS),
+        Group("replaced", behavior=Behavior.EXITS, restart=Restart.TWICE, reschedule=Reschedule.AT_ONCE),
+        Group("restarted", behavior=Behavior.EXITS, restart=Restart.FOR_EVER),
     ),
 )
 """A job whose tasks exit at once. Nomad replaces the allocation of one group, and restarts the other's for ever."""
 
-LEAKS = Spec(Key("default", "leaks"), groups=(Group(behavior=Behavior.LEAKS),))
+LEAKS = Spec(Key("default", "leaks"), groups=(Group(behavior=Behavior.LEAKS, restart=Restart.FOR_EVER),))
 """A job whose task is killed for lack of memory again and again."""
 
 SUBMITTED = (TOO_BIG, CRASHES, LEAKS)

@@ -6,9 +6,9 @@ import math
 from collections import Counter
 from dataclasses import replace
 
-from nomad_sim.model.jobs import tasks, versions
-from nomad_sim.model.jobs.specs import SYSTEM, Reschedule
-from nomad_sim.model.jobs.state import FAILED, RUNNING, Allocation, Job, Place
+from nomad_sim.model.jobs import allocations, versions
+from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Reschedule
+from nomad_sim.model.jobs.state import FAILED, Allocation, Job, Place, Task
 from nomad_sim.model.nodes import Nodes
 from nomad_sim.model.timing import Timing
 
@@ -17,7 +17,8 @@ def run_round(job: Job, nodes: Nodes, now: float, index: int, timing: Timing) ->
     """Return the job after all that is due at ``now``; ``index`` is the index of this write."""
     if job.spec.is_template:
         return job
-    job = _advance_tasks(job, nodes, now, timing)
+    job = _plan_replacements(job, now)
+    job = _advance_allocations(job, nodes, now, timing)
     job = versions.watch_deployment(job, now, index, timing)
     job = _stop_unwanted(job, now)
     job = _place_missing(job, nodes, now)
@@ -26,20 +27,36 @@ def run_round(job: Job, nodes: Nodes, now: float, index: int, timing: Timing) ->
 
 def is_at_rest(job: Job) -> bool:
     """Return whether a job stays as it is until a user or a node changes something."""
-    is_deploying = job.deployment is not None and job.deployment.status == RUNNING
-    is_undecided = any(allocation.is_healthy is None for allocation in job.live)
-    return not (is_deploying or is_undecided or job.awaits_replacement or job.spec.schedule)
+    is_steady = all(map(allocations.is_steady, job.live))
+    return is_steady and not (job.is_deploying or job.awaits_replacement or job.spec.schedule)
 
 
-def _advance_tasks(job: Job, nodes: Nodes, now: float, timing: Timing) -> Job:
-    allocations = []
+def _plan_replacements(job: Job, now: float) -> Job:
+    """Note the later replacement of each allocation that has failed in an earlier round. That moves no count."""
+
+    def planned(allocation: Allocation) -> Allocation:
+        is_due_later = job.vacant_until.get(allocation.place, math.inf) < math.inf
+        if allocation.status != FAILED or allocation.is_stopped or allocation.is_replacement_planned:
+            return allocation
+        return replace(allocation, is_replacement_planned=True, changed=now) if is_due_later else allocation
+
+    return replace(job, allocations=tuple(map(planned, job.allocations))) if job.awaits_replacement else job
+
+
+def _advance_allocations(job: Job, nodes: Nodes, now: float, timing: Timing) -> Job:
+    advanced = []
     vacant_until = dict(job.vacant_until)
     for before in job.allocations:
-        after = tasks.advance(before, job.spec.type, nodes[before.node_id], now, timing) if before.is_live else before
-        allocations.append(after)
-        if before.is_live and not after.is_live and not after.is_stopped:
+        if not before.is_live:
+            advanced.append(before)
+            continue
+        after = allocations.advance(before, job.spec.type, nodes.get(before.node_id), now, timing)
+        advanced.append(after)
+        # Nomad does not replace the allocation of a batch job that a drain has stopped.
+        is_replaced_at_once = after.is_stopped and not (after.is_migrated and job.spec.type == BATCH)
+        if not after.is_live and not is_replaced_at_once:
             vacant_until[after.place] = now + _replacement_delay(job, after, timing)
-    return replace(job, allocations=tuple(allocations), vacant_until=vacant_until)
+    return replace(job, allocations=tuple(advanced), vacant_until=vacant_until)
 
 
 def _replacement_delay(job: Job, ended: Allocation, timing: Timing) -> float:
@@ -67,8 +84,8 @@ def _stop_unwanted(job: Job, now: float) -> Job:
         is_in_count = job.spec.type == SYSTEM or int(allocation.slot) < job.spec.group(allocation.group).count
         return is_in_count and newest[allocation.place] is allocation
 
-    allocations = (tasks.stop(each, now) if each.is_live and not is_wanted(each) else each for each in job.allocations)
-    return replace(job, allocations=tuple(allocations))
+    after = (allocations.stop(each, now) if each.is_live and not is_wanted(each) else each for each in job.allocations)
+    return replace(job, allocations=tuple(after))
 
 
 def _wanted_places(job: Job, nodes: Nodes) -> list[Place]:
@@ -91,17 +108,26 @@ def _place_missing(job: Job, nodes: Nodes, now: float) -> Job:
 
 def _update_next(job: Job, nodes: Nodes, now: float) -> Job:
     """Replace one allocation of an older release, or place a canary beside it, if all newer ones are healthy."""
-    deployment = job.deployment
-    if deployment is None or deployment.status != RUNNING or job.vacant_until:
+    if job.deployment is None or not job.is_deploying:
         return job
+    if job.deployment.needs_promotion:
+        return _place_canary(job, nodes, now)
     old = next((each for each in job.live if each.release != job.spec.release), None)
     new = [each for each in job.live if each.release == job.spec.release]
-    if old is None or not all(each.is_healthy for each in new):
+    if old is None or job.vacant_until or not all(each.is_healthy for each in new):
         return job
-    if deployment.needs_promotion:
-        return job if any(each.is_canary for each in new) else _place(job, old.place, nodes, now, is_canary=True)
     placed = _place(job, old.place, nodes, now)
     return _stop_unwanted(placed, now)
+
+
+def _place_canary(job: Job, nodes: Nodes, now: float) -> Job:
+    """Place a canary beside an allocation of an older release, even if that allocation has failed for good."""
+    wanted = [each for each in job.allocations if not each.is_stopped]
+    canaries = (each for each in wanted if each.is_canary and each.version == job.version)
+    if any(each.is_live or each.place in job.vacant_until for each in canaries):
+        return job
+    old = next((each for each in wanted if each.release != job.spec.release and not each.is_canary), None)
+    return job if old is None else _place(job, old.place, nodes, now, is_canary=True)
 
 
 def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool = False) -> Job:
@@ -111,8 +137,7 @@ def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool 
     node_id = slot if job.spec.type == SYSTEM else _least_used_node(job, nodes)
     if node_id is None or group.is_too_big:
         return replace(job, queued=(*job.queued, name))
-    id_ = job.uuid(f"allocation {len(job.allocations) + sum(job.collected.values())}")
-    behavior = group.behavior_in(slot)
+    id_ = job.uuid(f"allocation {len(job.allocations)} at {now}")
     new = Allocation(
         id_,
         name,
@@ -120,15 +145,19 @@ def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool 
         node_id,
         job.version,
         job.spec.release,
-        behavior,
-        now,
-        now,
+        tasks=tuple(Task(kind, group.behavior_in(slot, kind)) for kind in group.tasks),
+        restart=group.restart,
+        created=now,
+        changed=now,
+        watched_since=now,
         is_canary=is_canary,
         node_name=nodes[node_id].setup.name,
     )
 
     def linked(previous: Allocation) -> Allocation:
-        if previous.place != place or previous.next_id or is_canary:
+        # A new version of a batch job runs again, and replaces nothing that has ended.
+        is_earlier_run = job.spec.type == BATCH and previous.version != job.version
+        if previous.place != place or previous.next_id or is_canary or is_earlier_run:
             return previous
         return replace(previous, next_id=id_, is_stopped=True)
 

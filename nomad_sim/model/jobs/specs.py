@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Any, NamedTuple
@@ -19,23 +20,39 @@ class Key(NamedTuple):
         return f"{self.namespace}/{self.id}"
 
 
+class TaskKind(Enum):
+    """When a task runs. The value is the name of the task."""
+
+    PRESTART = "prepare"
+    """It must end before the main task starts."""
+    SIDECAR = "proxy"
+    """It runs beside the main task of a service."""
+    MAIN = "task"
+
+
 class Behavior(Enum):
-    """What the task of an allocation does."""
+    """What a task does."""
 
     WORKS = auto()
-    """It runs and becomes healthy. The task of a batch job then ends well."""
+    """It runs and becomes healthy. A prestart task and the task of a batch job end well."""
     EXITS = auto()
-    """It exits with an error and is not restarted, so its allocation fails."""
-    CRASHES = auto()
-    """It exits at each start. Its allocation is pending until the restarts are used up, and then fails."""
-    RESTARTS = auto()
-    """It exits at each start and is restarted for ever, so its allocation stays pending."""
+    """It exits with an error right after each start."""
     FAILS_CHECK = auto()
     """It runs, but never becomes healthy."""
     LEAKS = auto()
-    """It runs and becomes healthy. Whenever it has filled its memory, it is killed and restarted at once."""
+    """It runs and becomes healthy. Whenever it has filled its memory, it is killed."""
     HANGS = auto()
     """It runs and never ends."""
+    WAITS_FOR_TEMPLATE = auto()
+    """It does not start, because its template needs a variable that does not exist."""
+
+
+class Restart(Enum):
+    """How often the client restarts a task that has failed, before the allocation fails."""
+
+    NEVER = 0
+    TWICE = 2
+    FOR_EVER = math.inf
 
 
 class Reschedule(Enum):
@@ -48,20 +65,24 @@ class Reschedule(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """A task group with one task."""
+    """A task group, and the behavior of one of its tasks. Its other tasks work."""
 
     name: str = "app"
     count: int = 1
+    tasks: tuple[TaskKind, ...] = (TaskKind.MAIN,)
     behavior: Behavior = Behavior.WORKS
+    only_in_task: TaskKind = TaskKind.MAIN
     only_in_slot: str = ""
     """If set, only the allocation in this slot has ``behavior``, and the others work."""
+    restart: Restart = Restart.NEVER
     reschedule: Reschedule = Reschedule.LATER
     is_too_big: bool = False
     """Whether the group needs more CPU than any client has."""
 
-    def behavior_in(self, slot: str) -> Behavior:
-        """Return what the task of the allocation in a slot does."""
-        return self.behavior if self.only_in_slot in ("", slot) else Behavior.WORKS
+    def behavior_in(self, slot: str, task: TaskKind) -> Behavior:
+        """Return what a task of the allocation in a slot does."""
+        is_affected = self.only_in_slot in ("", slot) and task is self.only_in_task
+        return self.behavior if is_affected else Behavior.WORKS
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,13 +135,15 @@ class Spec:
         """Return the specification with fields of its schedule replaced, if it has a schedule."""
         return replace(self, schedule=replace(self.schedule, **changes)) if self.schedule else self
 
-    def run(self, suffix: str) -> Spec:
-        """Return the specification of a run of this periodic or parameterized job."""
-        return replace(
-            self,
-            key=Key(self.key.namespace, f"{self.key.id}/{suffix}"),
-            parent_id=self.key.id,
-            schedule=None,
-            is_parameterized=False,
-            is_dispatched=self.is_parameterized,
-        )
+    def launch(self, due: float) -> Spec:
+        """Return the specification of the run of this periodic job that is due at a time."""
+        return replace(self._child(f"periodic-{due:.0f}"), schedule=None)
+
+    def dispatch(self, now: float, number: int) -> Spec:
+        """Return the specification of a dispatched copy of this parameterized job. A copy keeps the schedule."""
+        # A real time has ten digits, so that the order of the IDs is that of time.
+        copy = self._child(f"dispatch-{int(now):010}-{number:08x}")
+        return replace(copy, is_parameterized=False, is_dispatched=True)
+
+    def _child(self, suffix: str) -> Spec:
+        return replace(self, key=Key(self.key.namespace, f"{self.key.id}/{suffix}"), parent_id=self.key.id)

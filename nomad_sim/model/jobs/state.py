@@ -5,18 +5,67 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
 from uuid import UUID, uuid5
 
-from nomad_sim.model.jobs.specs import SYSTEM, Behavior, Spec
+from nomad_sim.model.jobs.specs import SYSTEM, Behavior, Restart, Spec, TaskKind
 
 PENDING, RUNNING, COMPLETE, FAILED, LOST = "pending", "running", "complete", "failed", "lost"
-"""The client statuses of an allocation. Jobs and deployments share some of these words."""
+"""The client statuses of an allocation. Tasks, jobs and deployments share some of these words."""
 
 DEAD = "dead"
 SUCCESSFUL, CANCELLED = "successful", "cancelled"
 
 Place = tuple[str, str]
 """The name of a group, and a slot in it: the number of an allocation, or the ID of a node for a system job."""
+
+
+class Happening(Enum):
+    """What an event of a task reports."""
+
+    RECEIVED = auto()
+    SET_UP = auto()
+    TEMPLATE_WAITS = auto()
+    STARTED = auto()
+    FINISHED = auto()
+    CRASHED = auto()
+    OUT_OF_MEMORY = auto()
+    INTERRUPTED = auto()
+    """The task has exited on the signal with which its client kills it."""
+    RESTARTING = auto()
+    NO_RESTARTS_ALLOWED = auto()
+    RESTARTS_USED_UP = auto()
+    SIBLING_FAILED = auto()
+    KILLING = auto()
+    KILLED = auto()
+    UNHEALTHY = auto()
+
+
+class Event(NamedTuple):
+    """An event of a task."""
+
+    happening: Happening
+    time: float
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """A task of an allocation."""
+
+    kind: TaskKind
+    behavior: Behavior = field(compare=False)
+    """Nomad does not know it, so a change of the behavior alone moves no index."""
+    state: str = PENDING
+    since: float = 0.0
+    """When ``state`` last changed."""
+    has_failed: bool = False
+    started: float | None = None
+    restarted: float | None = None
+    restarts: int = 0
+    memory_kills: int = 0
+    events: tuple[Event, ...] = ()
+    """The newest events; none until the client has reported the task."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,15 +78,22 @@ class Allocation:
     node_id: str
     version: int
     release: int
-    behavior: Behavior
+    tasks: tuple[Task, ...]
+    restart: Restart = field(compare=False)
     created: float
     changed: float
-    """When ``status`` last changed."""
+    """When the client last reported a change, or the servers stopped the allocation."""
+    watched_since: float
+    """When the time in which the allocation must become healthy began."""
     status: str = PENDING
     is_stopped: bool = False
     """Whether the servers want the allocation to stop."""
+    is_migrated: bool = False
+    """Whether a drain has stopped the allocation."""
+    is_replacement_planned: bool = False
+    """Whether the allocation has failed, and the scheduler has noted that it is replaced later."""
     is_healthy: bool | None = None
-    """The verdict about the start; None until there is one. It never changes afterwards."""
+    """The verdict about the start; None until there is one. Only a new version of the job can change it."""
     is_canary: bool = False
     node_name: str = ""
     next_id: str = ""
@@ -126,6 +182,11 @@ class Job:
         return next((each for each in self.deployments if each.version == self.version), None)
 
     @property
+    def is_deploying(self) -> bool:
+        """Whether the deployment of the current version has not ended."""
+        return self.deployment is not None and self.deployment.status == RUNNING
+
+    @property
     def awaits_replacement(self) -> bool:
         """Whether a failed allocation will be replaced later."""
         return any(time < float("inf") for time in self.vacant_until.values())
@@ -135,11 +196,9 @@ class Job:
         """Nomad's status of the job, which says little about its health."""
         if self.spec.is_stopped:
             return DEAD
-        if self.spec.is_template or self.spec.type == SYSTEM or self.live:
+        if self.spec.is_template or self.spec.type == SYSTEM or self.live or self.is_deploying:
             return RUNNING
-        if self.queued or self.awaits_replacement:
-            return PENDING if self.allocations else RUNNING
-        return DEAD
+        return PENDING if self.queued or self.awaits_replacement else DEAD
 
     @property
     def summary(self) -> Counter[tuple[str, str]]:

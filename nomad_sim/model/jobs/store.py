@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
-from nomad_sim.model.jobs.specs import BATCH, Key
-from nomad_sim.model.jobs.state import DEAD, RUNNING, Allocation, Deployment, Job
+from nomad_sim.model.jobs.specs import BATCH, Key, Reschedule
+from nomad_sim.model.jobs.state import DEAD, FAILED, RUNNING, Allocation, Deployment, Job
 
 Part = TypeVar("Part", Allocation, Deployment)
 
@@ -53,6 +53,8 @@ class RegionJobs:
     """The newest change of a node that the scheduler has seen; 0 until the first client has registered."""
     purged: tuple[Job, ...] = ()
     """The jobs of the last purge, whose counters the clients keep for a while."""
+    snapshot: JobStore | None = None
+    """The store when a user last saved a snapshot."""
 
 
 def write(store: JobStore, jobs: Iterable[Job]) -> JobStore:
@@ -93,13 +95,39 @@ def collect_garbage(store: JobStore, until: float) -> JobStore:
     return write(store, (_without_garbage(job, until) for job in store.by_key.values()))
 
 
+def reconcile_summaries(store: JobStore) -> JobStore:
+    """Return the store with summaries that count only the allocations and runs that still exist."""
+    index = store.next_index
+
+    def recounted(key: Key, job: Job) -> Job:
+        runs = Counter(run.status for run in store.runs_of(key)) if job.spec.is_template else {}
+        return replace(job, collected={}, runs=dict(runs), summary_index=index)
+
+    by_key = {key: recounted(key, job) for key, job in store.by_key.items()}
+    return JobStore(by_key, index, replace(store.indexes, jobs=index))
+
+
+def restore(store: JobStore, snapshot: JobStore) -> JobStore:
+    """Return the store after the restore of a snapshot. All indexes fall, but no later write uses an index again."""
+    return replace(snapshot, last_index=store.next_index)
+
+
 def _is_garbage(job: Job, until: float) -> bool:
     last_change = max((job.submitted, *(allocation.changed for allocation in job.allocations)))
     return job.status == DEAD and (job.spec.is_stopped or job.spec.type == BATCH) and last_change <= until
 
 
+def _is_needed(job: Job, ended: Allocation) -> bool:
+    """Return whether the scheduler needs an ended allocation, to replace it or to avoid a second run."""
+    if job.spec.type == BATCH:
+        return ended.version == job.version
+    can_be_replaced = job.status != DEAD and job.spec.group(ended.group).reschedule is not Reschedule.NEVER
+    return can_be_replaced and ended.status == FAILED and not ended.is_stopped
+
+
 def _without_garbage(job: Job, until: float) -> Job:
-    garbage = {each.id: each for each in job.allocations if not each.is_live and each.changed <= until}
+    ended = (each for each in job.allocations if not each.is_live and each.changed <= until)
+    garbage = {each.id: each for each in ended if not _is_needed(job, each)}
     collected = Counter(job.collected) + Counter((each.group, each.status) for each in garbage.values())
     allocations = tuple(each for each in job.allocations if each.id not in garbage)
     versions_in_use = {allocation.version for allocation in allocations}

@@ -1,85 +1,65 @@
-"""What the clients report about an allocation as time passes; pure functions.
-
-A client counts as working until the servers mark its node as down or disconnected.
-"""
+"""The life of one task on its client: starts, exits, the restart policy, and the events of all that; pure functions."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from nomad_sim.model.jobs.specs import BATCH, Behavior
-from nomad_sim.model.jobs.state import COMPLETE, FAILED, LOST, PENDING, RUNNING, Allocation
-from nomad_sim.model.nodes import READY, Node
+from nomad_sim.model.jobs.specs import Behavior, Restart
+from nomad_sim.model.jobs.state import DEAD, PENDING, RUNNING, Event, Happening, Task
 from nomad_sim.model.timing import Timing
 
-STARTS = 3
-"""Starts of a task that crashes until its allocation fails: the first one, and Nomad's two restarts."""
+MAX_EVENTS = 10
+"""Nomad keeps so many events of a task."""
 
 
-def advance(allocation: Allocation, job_type: str, node: Node, now: float, timing: Timing) -> Allocation:
-    """Return a live allocation after its next change, if that is due."""
-    if node.status != READY:
-        return stop(allocation, now, LOST)
-    # A drain lets batch jobs finish until its deadline.
-    if node.is_draining and job_type != BATCH:
-        return stop(allocation, now)
-    if allocation.status == PENDING:
-        return _advance_pending(allocation, now, timing)
-    return _advance_running(allocation, job_type, now, timing)
+def note(task: Task, now: float, *happenings: Happening) -> Task:
+    """Return the task with further events, and without those for which there is no more room."""
+    events = (*task.events, *(Event(happening, now) for happening in happenings))
+    return replace(task, events=events[-MAX_EVENTS:])
 
 
-def stop(allocation: Allocation, now: float, status: str = COMPLETE) -> Allocation:
-    """Return the allocation after the servers have stopped it."""
-    return replace(allocation, status=status, is_stopped=True, changed=now)
+def advance_pending(task: Task, now: float, timing: Timing) -> Task:
+    """Return a pending task after its start, if that is due. No other task must hold it back."""
+    if task.restarts:
+        return _start(task, now) if now - task.since >= timing.restart_delay else task
+    if task.events[-1].happening is Happening.RECEIVED:
+        task = note(task, now, Happening.SET_UP)
+    if task.behavior is not Behavior.WAITS_FOR_TEMPLATE:
+        return _start(task, now)
+    is_reported = any(event.happening is Happening.TEMPLATE_WAITS for event in task.events)
+    return task if is_reported else note(task, now, Happening.TEMPLATE_WAITS)
 
 
-def restarts(allocation: Allocation, now: float, timing: Timing) -> int:
-    """Return how often the task of an allocation was restarted."""
-    crashes = int(_lifetime(allocation, now) / timing.restart_delay)
-    by_behavior = {
-        Behavior.RESTARTS: crashes,
-        Behavior.CRASHES: min(crashes, STARTS - 1),
-        Behavior.LEAKS: memory_kills(allocation, now, timing),
-    }
-    return by_behavior.get(allocation.behavior, 0)
+def advance_running(task: Task, policy: Restart, now: float, timing: Timing, *, is_meant_to_end: bool) -> Task:
+    """Return a running task after its exit, if that is due."""
+    uptime = now - task.since
+    if task.behavior is Behavior.EXITS:
+        return _restart_or_fail(note(task, now, Happening.CRASHED), policy, now)
+    if task.behavior is Behavior.LEAKS and uptime >= timing.time_to_fill_memory:
+        killed = replace(note(task, now, Happening.OUT_OF_MEMORY), memory_kills=task.memory_kills + 1)
+        return _restart_or_fail(killed, policy, now)
+    if is_meant_to_end and task.behavior is Behavior.WORKS and uptime >= timing.batch_duration:
+        return replace(note(task, now, Happening.FINISHED), state=DEAD, since=now)
+    return task
 
 
-def memory_kills(allocation: Allocation, now: float, timing: Timing) -> int:
-    """Return how often the task of an allocation was killed for lack of memory."""
-    if allocation.behavior is not Behavior.LEAKS:
-        return 0
-    return int(_lifetime(allocation, now) / timing.time_to_fill_memory)
+def kill(task: Task, now: float, *reasons: Happening) -> Task:
+    """Return the task after its client has killed it. The events begin with the ``reasons``."""
+    if task.state == DEAD:
+        return task
+    task = note(task, now, *reasons, Happening.KILLING)
+    if task.state == RUNNING:
+        task = note(task, now, Happening.INTERRUPTED, Happening.KILLED)
+    return replace(task, state=DEAD, since=now)
 
 
-def _lifetime(allocation: Allocation, now: float) -> float:
-    end = now if allocation.is_live else allocation.changed
-    return end - allocation.created
+def _start(task: Task, now: float) -> Task:
+    return replace(note(task, now, Happening.STARTED), state=RUNNING, since=now, started=now)
 
 
-def _advance_pending(allocation: Allocation, now: float, timing: Timing) -> Allocation:
-    age = now - allocation.created
-    if allocation.behavior is Behavior.CRASHES:
-        return _fail(allocation, now) if age >= STARTS * timing.restart_delay else allocation
-    if allocation.behavior is Behavior.RESTARTS or age < timing.task_start:
-        return allocation
-    if allocation.behavior is Behavior.EXITS:
-        return _fail(allocation, now)
-    return replace(allocation, status=RUNNING, changed=now)
-
-
-def _advance_running(allocation: Allocation, job_type: str, now: float, timing: Timing) -> Allocation:
-    uptime = now - allocation.changed
-    if allocation.behavior is Behavior.EXITS:
-        return _fail(allocation, now)
-    if job_type == BATCH:
-        has_finished = allocation.behavior is Behavior.WORKS and uptime >= timing.batch_duration
-        return replace(allocation, status=COMPLETE, changed=now) if has_finished else allocation
-    if allocation.is_healthy is not None:
-        return allocation
-    if allocation.behavior is Behavior.FAILS_CHECK:
-        return replace(allocation, is_healthy=False) if uptime >= timing.healthy_deadline else allocation
-    return replace(allocation, is_healthy=True) if uptime >= timing.min_healthy_time else allocation
-
-
-def _fail(allocation: Allocation, now: float) -> Allocation:
-    return replace(allocation, status=FAILED, changed=now, is_healthy=bool(allocation.is_healthy))
+def _restart_or_fail(task: Task, policy: Restart, now: float) -> Task:
+    if task.restarts < policy.value:
+        restarting = note(task, now, Happening.RESTARTING)
+        return replace(restarting, state=PENDING, since=now, restarts=task.restarts + 1, restarted=now)
+    refusal = Happening.NO_RESTARTS_ALLOWED if policy is Restart.NEVER else Happening.RESTARTS_USED_UP
+    return replace(note(task, now, refusal), state=DEAD, since=now, has_failed=True)

@@ -5,10 +5,11 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 from nomad_sim.model.jobs.specs import SERVICE, Spec
-from nomad_sim.model.jobs.state import CANCELLED, FAILED, RUNNING, SUCCESSFUL, Allocation, Deployment, Job
+from nomad_sim.model.jobs.state import CANCELLED, FAILED, RUNNING, SUCCESSFUL, Allocation, Deployment, Job, Place
 from nomad_sim.model.timing import Timing
 
 _NEEDS_PROMOTION = "Deployment is running but requires manual promotion"
@@ -23,13 +24,35 @@ def register(job: Job | None, spec: Spec, now: float, index: int) -> Job:
         reason = "because job is stopped" if spec.is_stopped else "due to newer version of job"
         job = _end_deployment(job, CANCELLED, f"Cancelled {reason}", now)
         job = with_behavior(job, spec)
-        job = replace(job, submitted=now, spec_index=index, version=job.version + 1, vacant_until={}, last_launch=now)
+        job = replace(job, submitted=now, spec_index=index, version=job.version + 1, last_launch=now)
+        job = replace(_update_in_place(job, now), vacant_until=_vacant_until_promotion(job))
     if spec.type != SERVICE or spec.is_stopped or not any(group.count for group in spec.groups):
         return job
-    deployment = Deployment(job.uuid(f"deployment {job.version}"), spec, job.version, index, now, now)
+    deployment = Deployment(job.uuid(f"deployment {index}"), spec, job.version, index, now, now)
     if deployment.needs_promotion:
         deployment = replace(deployment, description=_NEEDS_PROMOTION)
     return replace(job, deployments=(*job.deployments, deployment))
+
+
+def _update_in_place(job: Job, now: float) -> Job:
+    """Give the live allocations of the same release the job's version, and unhealthy ones another chance."""
+
+    def updated(allocation: Allocation) -> Allocation:
+        if not allocation.is_live or allocation.is_canary or allocation.release != job.spec.release:
+            return allocation
+        is_healthy = allocation.is_healthy or None
+        return replace(allocation, version=job.version, is_healthy=is_healthy, watched_since=now, changed=now)
+
+    return job if job.spec.is_stopped else replace(job, allocations=tuple(map(updated, job.allocations)))
+
+
+def _vacant_until_promotion(job: Job) -> dict[Place, float]:
+    """Return the places that a new version leaves empty: with a canary, those of old allocations that Nomad gave up."""
+    if not job.spec.has_canary:
+        return {}
+    old = (each for each in job.allocations if each.release != job.spec.release and not each.is_canary)
+    failed = (each.place for each in old if each.status == FAILED and not each.is_stopped)
+    return {place: math.inf for place in failed if job.vacant_until.get(place) == math.inf}
 
 
 def with_behavior(job: Job, spec: Spec) -> Job:
@@ -41,7 +64,11 @@ def with_behavior(job: Job, spec: Spec) -> Job:
     def updated(allocation: Allocation) -> Allocation:
         if not allocation.is_live or allocation.release != spec.release:
             return allocation
-        return replace(allocation, behavior=spec.group(allocation.group).behavior_in(allocation.slot))
+        group = spec.group(allocation.group)
+        tasks = tuple(
+            replace(task, behavior=group.behavior_in(allocation.slot, task.kind)) for task in allocation.tasks
+        )
+        return replace(allocation, tasks=tasks, restart=group.restart)
 
     return replace(job, spec=spec, allocations=tuple(map(updated, job.allocations)))
 
@@ -53,7 +80,7 @@ def promote(job: Job, now: float) -> Job:
         raise LookupError(f"{job.spec.key} has no healthy canary")
     promoted = replace(deployment, is_promoted=True, description="Deployment is running", changed=now, deadline=None)
     allocations = tuple(replace(each, is_canary=False) if each.is_canary else each for each in job.allocations)
-    return _with_deployment(replace(job, allocations=allocations), promoted)
+    return _with_deployment(replace(job, allocations=allocations, vacant_until={}), promoted)
 
 
 def watch_deployment(job: Job, now: float, index: int, timing: Timing) -> Job:

@@ -97,7 +97,7 @@ def test_browser_gets_jobs_with_buttons_and_links_to_their_verdicts() -> None:
 
         assert 'action="/jobs/crash-all"' in page
         assert "/health/jobs?cluster=global&amp;namespace=shop&amp;job=payments" in page
-        assert "dispatch-" not in page
+        assert "transcode/dispatch-" not in page
 
     run_with_harness(scenario)
 

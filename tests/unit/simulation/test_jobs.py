@@ -10,7 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from nomad_sim.api.acl import MONITORING
-from nomad_sim.api.jobs.bodies import SECRET
+from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.model.jobs.catalogue import TOO_BIG
 from tests.simulation.jobs import COUNTS_TOKEN, SHOP_TOKEN, ClusterWithJobs, Watcher
 from tests.support.profiles import share

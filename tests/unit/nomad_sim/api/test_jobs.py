@@ -12,11 +12,11 @@ from urllib.parse import quote
 import pytest
 
 from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, READ_JOB, Acl, in_namespace
-from nomad_sim.api.jobs.bodies import SECRET
+from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.faults import inject_job_fault
-from nomad_sim.model.jobs.catalogue import TOO_BIG, WEB
-from nomad_sim.model.jobs.specs import Key
+from nomad_sim.model.jobs.catalogue import PAYMENTS, TOO_BIG, WEB
+from nomad_sim.model.jobs.specs import Behavior, Key
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import pass_time
 from tests.support.job_server import RECORDING
@@ -151,7 +151,143 @@ def test_run_moves_the_summary_of_its_parent(api: NomadApi) -> None:
     assert stub(api, "backup/periodic-60")["ParentID"] == "backup"
 
 
+def test_crashing_sidecar_moves_only_the_index_of_allocations(api: NomadApi) -> None:
+    jobs_index, allocations_index = index(api, "jobs"), index(api, "allocations")
+    inject_job_fault(api.cluster, "crash-sidecar")
+    pass_time(api.cluster, 10.0)
+
+    assert index(api, "jobs") == jobs_index
+    assert index(api, "allocations") > allocations_index
+
+
+def test_promotion_of_a_canary_beside_a_failed_allocation_moves_no_index_of_jobs(api: NomadApi) -> None:
+    jobs = api.cluster.jobs_of(SERVER)
+    single = PAYMENTS.with_groups(count=1)
+    jobs.run(single.with_groups(behavior=Behavior.EXITS))
+    jobs.run(replace(single, release=2, has_canary=True))
+    pass_time(api.cluster, 15.0)
+    before = index(api, "jobs")
+    assert get(api, "/v1/job/payments/scale?namespace=shop")["TaskGroups"]["app"]["Running"] == 0
+
+    jobs.promote(PAYMENTS.key)
+
+    assert get(api, "/v1/job/payments/scale?namespace=shop")["TaskGroups"]["app"]["Running"] == 1
+    assert index(api, "jobs") == before
+
+
+def test_restore_lowers_the_indexes_and_no_later_write_repeats_one(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "save-snapshot")
+    saved = index(api, "jobs")
+    inject_job_fault(api.cluster, "stop")
+    highest = index(api, "jobs")
+
+    inject_job_fault(api.cluster, "restore-snapshot")
+    assert (index(api, "jobs"), stub(api, "cart")["Stop"]) == (saved, False)
+
+    inject_job_fault(api.cluster, "scale-to-zero")
+    assert index(api, "jobs") > highest > saved
+
+
+def test_recount_forgets_what_was_collected(api: NomadApi) -> None:
+    for fault in ("crash-all", "collect-garbage"):
+        inject_job_fault(api.cluster, fault)
+    before = index(api, "jobs")
+    inject_job_fault(api.cluster, "recount")
+
+    assert stub(api, "payments")["JobSummary"]["Summary"]["app"]["Failed"] == 0
+    assert stub(api, "transcode")["JobSummary"]["Children"]["Dead"] == 0
+    assert stub(api, "web")["JobSummary"]["ModifyIndex"] == index(api, "jobs") > before
+
+
+# Tasks.
+
+STARTS = "Received, Task Setup, Started"
+
+
+def tasks_of(allocation: Any) -> dict[str, tuple[str, str]]:
+    """Return the state of each task, and the types of its events."""
+    states = allocation["TaskStates"].items()
+    return {name: (task["State"], ", ".join(ids(task["Events"], "Type"))) for name, task in states}
+
+
+@pytest.mark.parametrize(
+    ("fault", "job", "status", "tasks"),
+    [
+        ("crash-all", "payments", "failed", {"task": ("dead", f"{STARTS}, Terminated, Not Restarting")}),
+        ("leak-memory", "web", "running", {"task": ("running", STARTS)}),
+        (
+            "miss-variable",
+            "cart",
+            "running",
+            {"proxy": ("running", STARTS), "task": ("pending", "Received, Task Setup, Template")},
+        ),
+        ("hang-prestart", "api", "running", {"prepare": ("running", STARTS), "task": ("pending", "Received")}),
+        (
+            "crash-sidecar",
+            "cart",
+            "running",
+            {"proxy": ("pending", f"{STARTS}, Terminated, Restarting"), "task": ("running", STARTS)},
+        ),
+    ],
+)
+def test_tasks_show_the_fault(api: NomadApi, fault: str, job: str, status: str, tasks: Any) -> None:
+    inject_job_fault(api.cluster, fault)
+    pass_time(api.cluster, 4.0)
+    newest = get(api, f'/v1/allocations?namespace=*&filter=JobID == "{job}"')[-1]
+
+    assert (newest["ClientStatus"], tasks_of(newest)) == (status, tasks)
+
+
+def test_task_keeps_ten_events_and_its_allocation_awaits_a_replacement(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "crash-loop")
+    pass_time(api.cluster, 20.0)
+    failed = get(api, "/v1/job/web/allocations")[0]
+    task = failed["TaskStates"]["task"]
+    attempts = ["Started", "Terminated", "Restarting"] * 2 + ["Started", "Terminated", "Not Restarting"]
+
+    assert ids(task["Events"], "Type") == ["Task Setup", *attempts]
+    assert (task["Restarts"], task["Failed"], task["Events"][-1]["FailsTask"]) == (2, True, True)
+    assert (failed["ClientStatus"], failed["DesiredStatus"]) == ("failed", "run")
+    assert failed["FollowupEvalID"]
+
+
+def test_run_that_a_drain_kills_is_complete_and_is_not_replaced(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "dispatch-hanging")
+    api.cluster.drain("c1")
+    pass_time(api.cluster, 10.0)
+    run = get(api, "/v1/jobs?prefix=transcode/")[-1]
+    [killed] = get(api, f"/v1/job/{run['ID']}/allocations")
+
+    assert (run["Status"], killed["ClientStatus"], killed["DesiredStatus"]) == ("dead", "complete", "stop")
+    assert killed["DesiredTransition"]["Migrate"]
+    assert tasks_of(killed) == {"task": ("dead", f"{STARTS}, Killing, Terminated, Killed")}
+
+
 # Contents and parameters.
+
+
+def test_filter_sees_the_tasks_that_the_list_leaves_out(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "crash-sidecar")
+    found = get(api, "/v1/allocations?namespace=*&task_states=false&filter=any TaskStates as _, t { t.Restarts != 0 }")
+
+    assert [(each["JobID"], each["TaskStates"]) for each in found] == [("cart", None)] * 2
+
+
+@pytest.mark.parametrize(("series", "step"), [("2.0", -1), ("1.6", 1)])
+def test_dispatched_runs_are_listed_by_time(series: str, step: int) -> None:
+    api = NomadApi(with_jobs(VERSIONS[series]))
+    for _ in range(2):
+        inject_job_fault(api.cluster, "dispatch")
+    target = "/v1/jobs?prefix=transcode/dispatch-"
+    runs = get(api, target)
+
+    assert ids(runs, "CreateIndex") == sorted(ids(runs, "CreateIndex"))
+    assert ids(runs, "ParameterizedJob") == [False] * 3
+    assert get(api, f"{target}&reverse=true&per_page=2") == runs[::step][:2]
+
+
+def test_page_begins_at_its_token_although_that_job_is_gone(api: NomadApi) -> None:
+    assert ids(get(api, "/v1/jobs?namespace=shop&next_token=shop.gone")) == ["migrate", "payments"]
 
 
 def test_summary_counts_a_canary_and_scale_does_not(api: NomadApi) -> None:
@@ -174,7 +310,7 @@ def test_filter_sees_a_field_that_the_list_lacks(api: NomadApi) -> None:
     everything = ids(get(api, "/v1/jobs?namespace=*"))
     filtered = ids(get(api, "/v1/jobs?namespace=*&filter=Dispatched == false"))
 
-    assert set(everything) - set(filtered) == {"transcode/dispatch-0-5eed0001"}
+    assert [each.partition("-")[0] for each in set(everything) - set(filtered)] == ["transcode/dispatch"]
     assert respond(api, SERVER, "GET /v1/jobs?filter=Colour == red").status == 400
 
 

@@ -45,8 +45,8 @@ def test_only_the_leader_has_the_summary(cluster):
 
 
 def test_allocation_fails_after_two_restarts(cluster):
-    assert values(cluster, "c1", "allocs_restart", task_group="restarted") == [7]
-    assert values(cluster, "c1", "allocs_restart", task_group="replaced") == [1]
+    assert values(cluster, "c1", "allocs_restart", task_group="restarted") == [6]
+    assert values(cluster, "c1", "allocs_restart", task_group="replaced") == [2]
     assert values(cluster, leader(cluster), "summary_failed", task_group="replaced") == [2]
 
 
@@ -78,7 +78,7 @@ def test_task_with_a_leak_is_killed_once_a_minute(cluster):
     pass_time(cluster, 59)
     assert values(cluster, "c1", "allocs_oom_killed") == []
 
-    pass_time(cluster, 65)
+    pass_time(cluster, 75)
     assert values(cluster, "c1", "allocs_oom_killed", job="leaks") == [2]
     assert values(cluster, "c1", "allocs_restart", job="leaks") == [2]
     assert values(cluster, leader(cluster), "summary_running", job="leaks") == [1]

@@ -9,7 +9,7 @@ import pytest
 from nomad_sim.faults import ConflictError, inject_job_fault
 from nomad_sim.job_faults import JOB_FAULTS, REPAIR
 from nomad_sim.model.cluster import Cluster
-from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, WEB
+from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, TRANSCODE, WEB
 from nomad_sim.model.jobs.specs import Spec
 from nomad_sim.model.jobs.state import Job
 from nomad_sim.model.jobs.store import JobStore
@@ -203,6 +203,14 @@ def test_garbage_collection_erases_evidence_but_no_counts(cluster: Cluster) -> N
     assert not {CART.key, MIGRATE.key} & store(cluster).by_key.keys()
 
 
+def test_garbage_collection_keeps_an_allocation_until_it_is_replaced(cluster: Cluster) -> None:
+    inject(cluster, "crash-one", 40.0)
+    inject(cluster, "collect-garbage")
+
+    assert [each.status for each in job(cluster, WEB).allocations] == ["running", "running", "failed"]
+    assert job(cluster, WEB).summary["app", "failed"] == 2
+
+
 def test_only_old_garbage_is_collected_by_itself(cluster: Cluster) -> None:
     cluster.world.timing = replace(cluster.world.timing, gc_threshold=100.0)
     cluster.advance(310.0)
@@ -213,13 +221,14 @@ def test_only_old_garbage_is_collected_by_itself(cluster: Cluster) -> None:
     ]
 
 
-@pytest.mark.parametrize("fault", sorted(JOB_FAULTS.keys() - {"promote", REPAIR}))
+@pytest.mark.parametrize("fault", sorted(JOB_FAULTS.keys() - {"promote", "restore-snapshot", REPAIR}))
 def test_repair_ends_the_fault(cluster: Cluster, fault: str) -> None:
     inject(cluster, fault, 65.0)
     inject(cluster, REPAIR, 40.0 if "deploy" in fault else 85.0)
 
     assert_healthy(cluster)
     assert run_results(cluster)[-1] == "complete"
+    assert all(run.summary == {("app", "complete"): 1} for run in store(cluster).runs_of(TRANSCODE.key)[-1:])
 
 
 def test_scheduler_draws_no_random_numbers_and_writes_no_raft_entries(cluster: Cluster) -> None:
