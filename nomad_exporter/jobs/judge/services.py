@@ -189,7 +189,9 @@ def _runs_nowhere(case: _Case) -> Diagnosis | None:
 
 def _system_job_runs_nowhere(case: _Case) -> Diagnosis:
     job = case.job
-    diagnosis = _with_cause(case, JobState.NOT_RUNNING, _mention_missing_nodes(job))
+    # A failure on a node that is still eligible says more than the drain or the loss of another node.
+    diagnosis = _missing_on_node(case) or _with_cause(case, JobState.NOT_RUNNING, "")
+    diagnosis = diagnosis._replace(state=JobState.NOT_RUNNING)
     trouble = diagnosis.trouble
     if trouble and trouble.cause in EVICTIONS:
         return diagnosis

@@ -50,8 +50,7 @@ def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
         # What has failed in an older version may no longer be wanted, for example because of a new constraint.
         is_wanted = allocation.desired_status == "run" and not allocation.is_outdated
         # A failed allocation stays as it is when its node is drained or removed.
-        is_eligible = answers.eligible_nodes is None or allocation.origin.node_id in answers.eligible_nodes
-        if allocation.status == "failed" and is_wanted and is_eligible:
+        if allocation.status == "failed" and is_wanted and _is_eligible(allocation, answers):
             names[allocation.origin.node_id] = allocation.origin.node_name
     return tuple(sorted(names.values()))
 
@@ -72,15 +71,21 @@ def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answe
 
 
 def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
-    """Return whether a drain has ended the newest allocation of a group, and no client has been waiting for one."""
+    """Return whether a drain has ended the newest allocation of a group, and none of its other clients is eligible."""
     allocations = _of_group(answers.facts.allocations.of(job) or (), group)
     if group.queued or group.disconnected or not allocations:
         return False
-    eligible_nodes = answers.eligible_nodes or frozenset()
-    if any(allocation.origin.node_id in eligible_nodes and not allocation.is_outdated for allocation in allocations):
+    if any(_is_eligible(allocation, answers) and not allocation.is_outdated for allocation in allocations):
         return False
     newest = max(allocations, key=lambda allocation: allocation.changed)
     return newest.is_migrated and newest.status == "complete" and newest.changed >= job.submitted
+
+
+def _is_eligible(allocation: Allocation, answers: Answers) -> bool:
+    """Return whether the node of an allocation can get allocations. Without a list of nodes, only a drain denies it."""
+    if answers.eligible_nodes is None:
+        return not allocation.is_migrated
+    return allocation.origin.node_id in answers.eligible_nodes
 
 
 def _with_allocations(group: Group, owner: ListedJob, answers: Answers) -> Group:

@@ -249,3 +249,18 @@ def test_system_job_is_drained_until_its_client_is_eligible_again(server, eligib
     server.allocations["logs"] = [allocation("complete", desired="stop", **migrated)]
 
     assert verdict_of(server, "logs", eligible_nodes=eligible).state == state
+
+
+def test_system_job_that_has_failed_on_one_node_is_not_drained_with_another(server):
+    server.put("logs", Type="system", summary={"Complete": 1, "Failed": 1})
+    exited = task("dead", event("Terminated", 0, ExitCode=1), event("Not Restarting", 0, FailsTask=True), failed=True)
+    stopped = task("dead", event("Started", 0), event("Killing", 5), event("Terminated", 5))
+    migrated = {"DesiredTransition": {"Migrate": True}, "TaskStates": {"app": stopped}}
+    server.allocations["logs"] = [
+        allocation("failed", node="c2", TaskStates={"app": exited}),
+        allocation("complete", desired="stop", ended=START + 5, **migrated),
+    ]
+
+    verdict = verdict_of(server, "logs")
+
+    assert (verdict.state, verdict.cause) == ("not_running", "exited")

@@ -9,10 +9,11 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
-from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.model import Job, Jobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.report.selection import JobSelection
+from nomad_exporter.nodes.read.source import read_node_list
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
@@ -59,17 +60,31 @@ class JobReader:
         """
         failures = []
         for agent in access.agents[:MAX_AGENTS]:
-            jobs = self._read_all(agent, previous, deadline)
+            jobs = self._read_all(agent, self._options(agent), previous, deadline)
             if isinstance(jobs, Jobs):
-                return JobsRead(jobs, agent, self.clock())
+                return JobsRead(self._with_nodes(agent, jobs, deadline), agent, self.clock())
             failures.append(jobs.at(agent.agent.name))
             if deadline.since(self.clock()) < MIN_READ_SECONDS:
                 break
         return failures[0]
 
-    def _read_all(self, agent: Snapshot, previous: Jobs | None, deadline: Instant) -> Jobs | Failure:
+    def _with_nodes(self, agent: Snapshot, jobs: Jobs, deadline: Instant) -> Jobs:
+        """Return the jobs as the exporter sees them, which knows the eligible nodes. Few jobs need that request."""
+        if not any(map(_depends_on_nodes, jobs.by_key.values())):
+            return jobs
+        session = Session(self.connect(agent.agent).get, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
+        nodes = read_node_list(session, None)
+        if isinstance(nodes, Failure):
+            return jobs
+        outcome = self._read_all(
+            agent, replace(self._options(agent), eligible_nodes=nodes.eligible_ids), jobs, deadline
+        )
+        return outcome if isinstance(outcome, Jobs) else jobs
+
+    def _read_all(
+        self, agent: Snapshot, options: JobOptions, previous: Jobs | None, deadline: Instant
+    ) -> Jobs | Failure:
         """Repeat the read as long as that leaves fewer selected jobs unread, because one read has a limited size."""
-        options = self._options(agent)
         send = self.connect(agent.agent).get
         jobs = previous
         unread_before: int | None = None
@@ -109,3 +124,8 @@ class JobReader:
             # it asks. So the leader must answer.
             allows_stale=False,
         )
+
+
+def _depends_on_nodes(job: Job) -> bool:
+    """Return whether a system job is missing or drained, and that may be wrong without a list of eligible nodes."""
+    return bool(job.missing_nodes) or any(group.is_drained for group in job.groups)

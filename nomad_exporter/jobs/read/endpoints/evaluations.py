@@ -42,8 +42,6 @@ _FILTERED = {
 }
 """The reason by the beginning of Nomad's text for why a node is not suitable. Any other text is a constraint."""
 
-_SAME_AS_ANOTHER_NODE = "computed class ineligible"
-
 
 class _FailedPlacement(Struct, gc=False, rename="pascal"):
     nodes_evaluated: int = 0
@@ -80,8 +78,9 @@ def _reason(placement: _FailedPlacement) -> PlacementReason:
     if placement.dimension_exhausted:
         return _of_most_nodes(placement.dimension_exhausted, _EXHAUSTED, PlacementReason.UNKNOWN)
     if placement.constraint_filtered:
+        # Nomad checks the constraints first, so a node that lacks a driver or a volume has met them.
         filtered = {
-            text: nodes for text, nodes in placement.constraint_filtered.items() if text != _SAME_AS_ANOTHER_NODE
+            text: nodes for text, nodes in placement.constraint_filtered.items() if text.startswith(tuple(_FILTERED))
         }
         return _of_most_nodes(filtered, _FILTERED, PlacementReason.CONSTRAINT)
     if placement.nodes_evaluated == 0:

@@ -24,7 +24,7 @@ from nomad_exporter.nomad.reply import Reply
 from nomad_sim.api.routes import NomadApi
 from tests.support.answers import REFUSED
 from tests.support.clusters import pass_time
-from tests.support.job_server import CORE, DENIED, EVERYTHING, JobServer, json_reply
+from tests.support.job_server import CORE, DENIED, EVERYTHING, JobServer, allocation, json_reply
 from tests.support.sentences import JOBS_OK
 from tests.support.sim_requests import api_of_two_regions, respond, with_clients
 
@@ -343,3 +343,13 @@ def test_candidates_are_all_possible_servers_a_few_clients_and_the_other_seeds()
     names = [agent.name for agent in choose_candidates([*clients, listed(S1), listed(S2)], seeds)]
 
     assert names[MAX_CLIENTS:] == [S1, S2, "http://nomad.example.org:4646"]
+
+
+@pytest.mark.parametrize(("eligibility", "reason"), [("eligible", "missing_on_node"), ("ineligible", "ok")])
+def test_system_job_is_missing_only_on_a_node_that_is_eligible(nomad: Nomad, eligibility: str, reason: str) -> None:
+    nomad.jobs.put("logs", Type="system", summary={"Running": 1, "Failed": 1})
+    nomad.jobs.allocations["logs"] = [allocation("failed")]
+    node = {"ID": "id-c1", "Name": "c1", "Status": "ready", "SchedulingEligibility": eligibility}
+    nomad.faults[S1] = {"/v1/nodes": json_reply([node])}
+
+    assert nomad.ask(S1, job="logs").answer.reason == reason

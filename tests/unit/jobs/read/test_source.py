@@ -350,6 +350,7 @@ def test_useless_jobs_token_is_reported_and_leaves_the_counts(server, faults):
         ({"DimensionExhausted": {"cpu": 1, "memory": 5}, "ConstraintFiltered": {"${meta.secret} = x": 9}}, "memory"),
         ({"DimensionExhausted": {"something new": 1}}, "unknown"),
         ({"ConstraintFiltered": {"missing drivers": 1, "computed class ineligible": 9}}, "driver"),
+        ({"ConstraintFiltered": {"missing compatible host volumes": 1, "${meta.secret} = x": 12}}, "volume"),
         ({"ConstraintFiltered": {"${meta.secret} = x": 1}}, "constraint"),
         ({"NodesEvaluated": 2}, "unknown"),
     ],
