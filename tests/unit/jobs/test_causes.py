@@ -59,6 +59,7 @@ def put_recorded(server, version, name):
         ("2.0.5", "prestart-hangs", "not_starting", "prestart_waiting", "wait"),
         ("2.0.5", "rescheduled", "crash_looping", "exited", "app"),
         ("2.0.5", "sibling-fails", "not_running", "exited", "helper"),
+        ("2.0.5", "sidecar-crashes", "crash_looping", "exited", "proxy"),
         ("2.0.5", "signal", "not_running", "killed", "app"),
         ("2.0.5", "template-denied", "not_starting", "template_waiting", "app"),
         ("2.0.5", "template-error", "not_running", "template_error", "app"),
@@ -83,11 +84,21 @@ def test_real_allocations_give_their_cause_and_none_of_their_text(server, versio
     assert "MADE-UP" not in kept
 
 
-def test_real_allocations_that_work_have_no_trouble(server):
-    server.put("web", wanted=2)
-    server.stir("web", *({**each, "TaskGroup": "app"} for each in recorded("2.0.5", "web")))
+@pytest.mark.parametrize(
+    "name", ["web", "crash-heals", "crash-heals-by-reschedule", "alloc-restart", "template-changes"]
+)
+def test_real_allocations_that_work_have_no_trouble(server, name):
+    put_recorded(server, "2.0.5", name)
 
-    assert verdict_of(server).state == "running"
+    assert server.read_job("web").groups[0].troubles == ()
+
+
+@pytest.mark.parametrize(("name", "state"), [("run-drained", "interrupted"), ("batch-ends-its-sidecar", "succeeded")])
+def test_real_batch_job_succeeds_only_if_its_work_has_ended_by_itself(server, name, state):
+    server.put("import", Type="batch", Status="dead", summary={"Complete": 1})
+    server.allocations["import"] = recorded("2.0.5", name)
+
+    assert verdict_of(server, "import").state == state
 
 
 @pytest.mark.parametrize(
