@@ -21,7 +21,7 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Session
 from tests.support.fuzzing import STATUSES, mutated
-from tests.support.job_server import RECORDING
+from tests.support.job_server import RECORDING, recorded_allocations
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import REGION, site_with
 from tests.support.regions import ANY_SERVER, region_store
@@ -46,6 +46,10 @@ class BrokenServer:
         self.now = Instant(recording["time"], 0.0)
         self.is_broken = False
         self._responses = recording["responses"]
+        self._allocations = [
+            [{**allocation, "TaskGroup": "app", "CreateIndex": 10**9} for allocation in allocations]
+            for allocations in recorded_allocations("2.0.5").values()
+        ]
         self._rng = Random(seed)  # noqa: S311
         self._index = 0
 
@@ -54,9 +58,12 @@ class BrokenServer:
         headers = {b"x-nomad-index": b"%d" % self._index}
         if "per_page" in path or "prefix" in path:
             return Reply(200, b"[]", headers)
-        if path not in self._responses:
+        if path in self._responses:
+            body = self._responses[path]["body"]
+        elif "/allocations" in path:
+            body = self._rng.choice(self._allocations)
+        else:
             return Reply(self._rng.choice(STATUSES), b"job not found", headers)
-        body = self._responses[path]["body"]
         if not self.is_broken:
             return Reply(200, json.dumps(body).encode(), headers)
         body = self._with_extreme_numbers(body)
@@ -122,3 +129,4 @@ def test_mutated_responses_give_valid_pages_or_a_failure(seed):
         assert all(event.log_fields() for event in events)
         check_metrics(entry.rendered)
         check_pages(region)
+    assert any(judged.verdict.trouble.task for judged in region.known.not_ok if judged.verdict.trouble)

@@ -44,6 +44,11 @@ def read_recording(**options):
     return read_jobs(Session(send, lambda: now, 10.0), JobOptions(**options), None), now.wall
 
 
+def recorded_allocations(version):
+    """Return the allocations of jobs on a real Nomad by the job's name, which says how the job was broken."""
+    return json.loads(RECORDING.with_name(f"{version}-allocations.json").read_text(encoding="utf-8"))
+
+
 def _unrecorded(responses, path):
     """Return the answer about allocations that the recording has under another path, or else an empty list."""
     assert "/allocations" in path or "&prefix=" in path

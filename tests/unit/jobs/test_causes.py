@@ -1,14 +1,12 @@
 """From the allocations that Nomad lists to the state and the cause of their job."""
 
-import json
-
 import pytest
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read import session
 from nomad_exporter.jobs.read.endpoints import allocations as allocations_endpoint
 from nomad_exporter.nomad.reply import Reply
-from tests.support.job_server import RECORDING, START, JobServer, allocation
+from tests.support.job_server import START, JobServer, allocation, recorded_allocations
 from tests.support.task_events import crash, event, restart, running_since, task
 
 SIDECAR = {"Hook": "prestart", "Sidecar": True}
@@ -24,9 +22,7 @@ def verdict_of(server, job_id="web", **options):
 
 
 def recorded(version, name):
-    """Return the allocations of a job on a real Nomad, which was broken in the way that its name says."""
-    path = RECORDING.with_name(f"{version}-allocations.json")
-    return json.loads(path.read_text(encoding="utf-8"))[name]
+    return recorded_allocations(version)[name]
 
 
 def put_recorded(server, version, name):
