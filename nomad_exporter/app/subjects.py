@@ -67,21 +67,23 @@ def _read_jobs(
 ) -> Jobs | Failure:
     """Read the jobs with the options that follow from the configuration, and from what is known about the server."""
     answer = server.server_answer
+    nodes = _recent_nodes(find_nodes, server)
     options = JobOptions(
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
-        eligible_nodes=_eligible_nodes(find_nodes, server),
+        eligible_nodes=nodes.eligible_ids if nodes else None,
+        nodes_index=nodes.index if nodes else None,
         has_jobs_token=answer is not None and server.agent.credentials.jobs_token_file is not None,
         version=answer.version if answer else "",
     )
     return read_jobs(session, options, previous)
 
 
-def _eligible_nodes(find_nodes: FindNodes, server: Snapshot) -> frozenset[str] | None:
-    """Return the IDs of the eligible nodes in the region of a server, or None if there is no recent list of nodes."""
+def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Nodes | None:
+    """Return the nodes in the region of a server, or None if there is no recent list of nodes."""
     region = server.server_region
     nodes = find_nodes(region) if region else None
     # An outdated list lacks the nodes that have joined since, and would hide every failure on them.
     if nodes and server.last_poll_ended and nodes.is_fresh(server.last_poll_ended):
-        return nodes.answer.eligible_ids
+        return nodes.answer
     return None

@@ -30,7 +30,7 @@ def group(running, wanted=None, name="app", **counts):
 
 def trouble(cause, phase=Phase.GONE, **changed):
     """Return a trouble of the task ``web`` that began at noon, on the client ``c1``."""
-    origin = Origin(allocation_id="0a1b2c3d-0000", node_id="9f8e7d6c-0000", node_name="c1")
+    origin = Origin(allocation_id="0a1b2c3d-0000", created=NOON, node_id="9f8e7d6c-0000", node_name="c1")
     fields = {"group": "app", "task": "web", "origin": origin, "began": NOON, "last_change": NOON, **changed}
     return Trouble(cause=Cause(cause), phase=phase, **fields)
 

@@ -148,7 +148,7 @@ def job_causes() -> str:
     rows = []
     for cause, row in CAUSES.items():
         text = row.text.format(task="task TASK", detail="…", node="NODE")
-        rows.append((f"`{cause}`", text, mark_code(row.advice)))
+        rows.append((f"`{cause}`", text, mark_code(row.advice or "Follow the advice that comes with the job's state.")))
     return format_table(("Cause", "What the message says", "What to do"), rows)
 
 

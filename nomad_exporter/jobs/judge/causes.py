@@ -8,7 +8,7 @@ from enum import Enum, auto
 
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.read.model import PlacementReason
-from nomad_exporter.jobs.read.troubles import Cause, Trouble
+from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
 
 
 class Look(Enum):
@@ -90,6 +90,10 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
         Look.LOGS,
     ),
+    Cause.TIMED_OUT: CauseRow(
+        "an allocation was killed at its max_run_duration",
+        "Find out why the work took so long, or raise the max_run_duration.",
+    ),
     Cause.PREEMPTED: CauseRow(
         "an allocation on {node} was preempted by a job of higher priority",
         "Add capacity, or raise the priority of the job. The allocation shows what has preempted it.",
@@ -167,7 +171,7 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
 
 def describe_trouble(trouble: Trouble | None) -> str:
     """Return a fragment such as ``task app exited with code 1``, or an empty text if no allocation shows a cause."""
-    if trouble is None or trouble.cause is Cause.UNKNOWN or not trouble.origin.allocation_id:
+    if trouble is None or trouble.cause is Cause.UNKNOWN or trouble.origin == Origin():
         return ""
     text = CAUSES[trouble.cause].text
     return printable(text.format(task=f"task {trouble.task}", detail=trouble.detail, node=trouble.origin.node_name))

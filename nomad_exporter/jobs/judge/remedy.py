@@ -18,6 +18,8 @@ _ACTIONS: Mapping[JobState, str] = {
 }
 """The command that carries out the advice of a state. For any other state, the command shows more about the cause."""
 
+_COLLECTED = "Nomad's garbage collection has removed the allocation, with its events and its logs."
+
 _SHORT_ID = 8
 """How many characters of an allocation's or a node's ID Nomad's own output shows."""
 
@@ -66,6 +68,8 @@ def advice_for(state: JobState, trouble: Trouble | None) -> str:
     """Return the advice about a cause and what the state adds to it, or else the general advice of the state."""
     row = JOB_STATES[state]
     about_cause = CAUSES[trouble.cause].advice if trouble else ""
+    if trouble and trouble.origin.created and not trouble.origin.allocation_id:
+        about_cause = _COLLECTED
     if not about_cause:
         return row.advice
     return f"{about_cause} {row.sequel}".rstrip()

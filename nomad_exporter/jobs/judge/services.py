@@ -80,7 +80,9 @@ def judge_service(job: Job, now: float) -> JobVerdict:
     case = _Case(job, measure_shortage(job, loops, starts), loops, starts, now)
     diagnosis = _diagnose(case)
     about_version = mention_new_version(job, diagnosis.trouble)
-    if job.deployment:
+    # Nomad also opens a deployment to replace an evicted allocation. That deployment is not to blame.
+    is_evicted = diagnosis.state is JobState.UNPLACEABLE and diagnosis.trouble and diagnosis.trouble.cause in EVICTIONS
+    if job.deployment and not (is_evicted and job.deployment.status is DeploymentStatus.RUNNING):
         about_version = describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now))
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
     condition = case.shortage.condition
@@ -108,7 +110,8 @@ def _diagnose(case: _Case) -> Diagnosis:
 def _given_up(case: _Case) -> Diagnosis | None:
     job = case.job
     is_anything_left = any(group.running or group.starting or group.disconnected for group in job.groups)
-    if job.status != "dead" or is_anything_left:
+    may_be_replaced = any(loop.phase is Phase.GONE for loop in case.loops)
+    if job.status != "dead" or is_anything_left or may_be_replaced:
         return None
     trouble = most_telling(troubles_of(job, wanted_groups(job)))
     return Diagnosis(JobState.GIVEN_UP, join_fragments(describe_trouble(trouble), "Nomad has given up"), trouble)
@@ -133,8 +136,7 @@ def _disconnected(case: _Case) -> Diagnosis | None:
     if not groups:
         return None
     trouble = why_disconnected(groups)
-    explanation = join_fragments(_mention_disconnected(case.job), describe_trouble(trouble))
-    return Diagnosis(JobState.DISCONNECTED, explanation, trouble)
+    return Diagnosis(JobState.DISCONNECTED, describe_trouble(trouble) or _mention_disconnected(case.job), trouble)
 
 
 def _crash_looping(case: _Case) -> Diagnosis | None:
@@ -247,9 +249,9 @@ def _running(job: Job) -> Diagnosis:
 def _with_cause(case: _Case, state: JobState, symptom: str) -> Diagnosis:
     """Return a state with the trouble that best explains it."""
     troubles = troubles_of(case.job, case.shortage.groups or case.job.groups)
-    # A task that has recovered from its loop is the cause of nothing, except of the deployment that it has spoiled.
+    # A canary, or a task that has recovered from its loop, can spoil a deployment, but explains no missing allocation.
     if state not in (JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK):
-        troubles = [trouble for trouble in troubles if trouble.phase is not Phase.RUNNING]
+        troubles = [trouble for trouble in troubles if trouble.phase is not Phase.RUNNING and not trouble.is_canary]
     if state in (JobState.STARTING, JobState.REPLACING):
         troubles = [trouble for trouble in troubles if trouble.phase is Phase.STARTING]
     trouble = most_telling(troubles)

@@ -46,11 +46,11 @@ def measure_shortage(job: Job, loops: Sequence[Trouble], failed_starts: Sequence
     An allocation with one of the ``loops`` counts neither as running nor as starting, so the result does not alternate.
     """
     groups = [without_loops(group, loops) for group in wanted_groups(job)]
-    verb = "running" if all(loop.is_canary for loop in loops) else "running steadily"
+    verb = "running steadily" if any(loop.costs_an_allocation for loop in loops) else "running"
     if job.kind is JobKind.SERVICE:
         return _of_service(job, groups, verb)
     # A system job starts on every new client. Only its allocations can tell such a start from a loop.
-    troubled = {trouble.group for trouble in (*loops, *failed_starts) if not trouble.is_canary}
+    troubled = {trouble.group for trouble in (*loops, *failed_starts) if trouble.costs_an_allocation}
     if not job.has_details:
         troubled = {group.name for group in groups if group.starting}
     return _of_system_job(job, groups, troubled, verb)

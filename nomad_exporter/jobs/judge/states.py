@@ -81,7 +81,7 @@ class StateRow:
     """What follows the advice about a known cause, which then takes the place of ``advice``."""
 
 
-SYSTEM_JOB_SEQUEL = "Then run the job again, because Nomad does not reschedule system jobs."
+SYSTEM_JOB_SEQUEL = "When the cause is fixed, run the job again, because Nomad does not reschedule system jobs."
 
 _OK = (Condition.OK,)
 _DOWN = (Condition.DOWN,)
@@ -134,7 +134,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _DOWN,
         "A service runs nowhere, and Nomad does not replace its allocations any more.",
         "The job does not recover by itself. Find out why its allocations ended, fix the cause, and run the job again.",
-        "Then run the job again, because it does not recover by itself.",
+        "When the cause is fixed, run the job again, because it does not recover by itself.",
     ),
     JobState.UNPLACEABLE: StateRow(
         _BY_COUNTS,
@@ -220,8 +220,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         _FAULTY,
         "Nomad has stopped a batch job or a run before its work was done, as at the deadline of a drain. No later run "
         "has succeeded.",
-        "Find out why the allocation was stopped. If its work is still needed, run the job again.",
-        "If the work is still needed, run the job again.",
+        "Find out why the allocation was stopped. If its work is still needed, repeat it, because Nomad does not.",
+        "If the work is still needed, repeat it, because Nomad does not.",
     ),
     JobState.OVERDUE: StateRow(
         _FAULTY,

@@ -23,9 +23,15 @@ NEW_VERSION_SECONDS = 600.0
 
 
 def troubles_of(job: Job, groups: Iterable[Group]) -> list[Trouble]:
-    """Return the troubles of these groups, except those of allocations that had ended before the job's last change."""
-    troubles = (trouble for group in groups for trouble in group.troubles)
-    return [trouble for trouble in troubles if trouble.phase is not Phase.GONE or trouble.last_change >= job.submitted]
+    """Return the troubles of these groups, except those that were over before the job's last change."""
+    return [trouble for group in groups for trouble in group.troubles if not _is_over(trouble, group, job)]
+
+
+def _is_over(trouble: Trouble, group: Group, job: Job) -> bool:
+    if trouble.last_change >= job.submitted or trouble.phase in (Phase.STARTING, Phase.AWAITING_REPLACEMENT):
+        return False
+    # Until its canaries are promoted, a new version replaces no allocation that has ended.
+    return trouble.phase is Phase.RUNNING or not group.canaries
 
 
 def crash_loops(job: Job, now: float) -> list[Trouble]:
@@ -34,14 +40,15 @@ def crash_loops(job: Job, now: float) -> list[Trouble]:
     loops = [trouble for trouble in loops if now < trouble.loop_until]
     if job.deployment and job.deployment.status is DeploymentStatus.FAILED:
         # Nomad replaces no allocation of a failed deployment, whatever it had planned.
-        return [trouble for trouble in loops if trouble.phase is not Phase.AWAITING_REPLACEMENT]
+        return [trouble for trouble in loops if trouble.phase in (Phase.RUNNING, Phase.STARTING)]
     return loops
 
 
 def diagnose_loops(loops: list[Trouble]) -> Diagnosis:
     """Return the state and the cause of a job with these crash loops."""
-    trouble = most_telling(loops)
-    subject = "crash loop of a canary" if trouble and trouble.is_canary else "crash loop"
+    # No time can decide, because Nomad forgets old events. Two loops would then take turns as the cause.
+    trouble = min(loops, key=lambda loop: (loop.cause is Cause.UNKNOWN, loop.group, loop.task, loop.cause))
+    subject = "crash loop of a canary" if trouble.is_canary else "crash loop"
     cause = describe_trouble(trouble)
     return Diagnosis(JobState.CRASH_LOOPING, f"{subject}: {cause}" if cause else subject, trouble)
 
@@ -70,13 +77,14 @@ def most_telling(troubles: Iterable[Trouble]) -> Trouble | None:
 
 
 def _how_telling(trouble: Trouble) -> tuple[bool, float, str, str]:
-    # Unlike the last change, the beginning does not move with each crash, so two loops do not take turns as the cause.
     return trouble.cause is not Cause.UNKNOWN, trouble.began, trouble.group, trouble.task
 
 
 def why_queued(job: Job, queued: list[Group]) -> Trouble:
     """Return the cause for which these groups wait for a client: what has evicted them, or else what is lacking."""
-    eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in EVICTIONS)
+    # An allocation on each node is not moved elsewhere, so the end of one node explains no queue on another.
+    evictions = {Cause.PREEMPTED} if job.type in ("system", "sysbatch") else EVICTIONS
+    eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in evictions)
     if eviction:
         return eviction
     group = next((group for group in queued if group.placement_reason), queued[0])
@@ -94,6 +102,7 @@ def mention_new_version(job: Job, trouble: Trouble | None) -> str:
     """Say that the job was changed shortly before a trouble of one of its tasks began, if that is so."""
     if trouble is None or not trouble.task or not job.submitted:
         return ""
-    if not 0 <= trouble.began - job.submitted <= NEW_VERSION_SECONDS:
+    # An older allocation may have failed long before, because Nomad keeps only the newest events.
+    if trouble.origin.created < job.submitted or not 0 <= trouble.began - job.submitted <= NEW_VERSION_SECONDS:
         return ""
-    return f"this began shortly after a new version was submitted at {format_time(job.submitted)}"
+    return f"a new version was submitted shortly before, at {format_time(job.submitted)}"

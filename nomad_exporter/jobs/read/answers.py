@@ -21,6 +21,7 @@ class Answers:
     facts: JobFacts
     eligible_nodes: frozenset[str] | None
     """The IDs of the nodes that can get allocations. None if the nodes are not known."""
+    nodes_index: int | None
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""

@@ -9,12 +9,14 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.jobs.read.endpoints.specification import Lifecycle, Specification
-from nomad_exporter.jobs.read.endpoints.task_events import Streak
 from nomad_exporter.jobs.read.model import Group
 from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
 
 LOOP_FAILURES = 2
 """So many failures of a task, between which it has not run well, are a crash loop."""
+
+PLANNING_GRACE = 30.0
+"""The seconds for which a loop outlasts the failure of its allocation. Nomad takes a moment to plan the replacement."""
 
 _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause.NODE_DISCONNECTED}
 
@@ -22,7 +24,8 @@ _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause
 def needs_lifecycles(allocations: Allocations) -> bool:
     """Return whether only the job's specification can tell if an allocation works. A poststop task is pending, too."""
     running = (allocation for allocation in allocations if allocation.is_live and allocation.status == "running")
-    return any(task.state == "pending" for allocation in running for task in allocation.tasks)
+    several_tasks = (task for allocation in running if len(allocation.tasks) > 1 for task in allocation.tasks)
+    return any(task.state == "pending" or _is_looping(task) for task in several_tasks)
 
 
 def with_evidence(group: Group, allocations: Sequence[Allocation], specification: Specification | None) -> Group:
@@ -50,12 +53,13 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
 
 def without_loops(group: Group, loops: Sequence[Trouble]) -> Group:
     """Return a group in which the allocations with these crash ``loops`` count neither as running nor as starting."""
-    canaries = [loop for loop in loops if loop.group == group.name and loop.is_canary]
-    others = [loop for loop in loops if loop.group == group.name and not loop.is_canary]
+    canaries = [loop for loop in loops if loop.group == group.name and loop.is_canary and loop.is_vital]
+    others = [loop for loop in loops if loop.group == group.name and loop.costs_an_allocation]
     if not canaries and not others:
         return group
     running = group.running or 0
-    places = running + group.starting if group.wanted is None else max(group.wanted, running)
+    ended = sum(loop.phase is Phase.GONE for loop in others)
+    places = running + group.starting + ended if group.wanted is None else max(group.wanted, running)
     # The counts can be newer than the loops, in which an allocation may have been waiting that runs by now.
     steady = min(running - _number_running(others), places - len(others))
     return replace(
@@ -76,14 +80,24 @@ def trouble_of(allocation: Allocation, specification: Specification | None = Non
         return _of_live_allocation(allocation, specification)
     if allocation.status == "failed":
         return _of_failed_allocation(allocation)
-    cause = _STATUS_CAUSES.get(allocation.status)
-    if allocation.desired_status == "evict":
-        cause = Cause.PREEMPTED
-    if cause is None and allocation.is_migrated:
-        cause = Cause.STOPPED
-    if cause is None or allocation.has_finished:
+    if allocation.has_finished:
         return None
-    return of_whole_allocation(allocation, cause)
+    cause = _why_stopped(allocation)
+    if cause:
+        return of_whole_allocation(allocation, cause)
+    if not allocation.is_unhealthy or allocation.is_outdated:
+        return None
+    # A failed deployment has stopped this allocation.
+    unhealthy = of_whole_allocation(allocation, Cause.UNHEALTHY)
+    return _with_failures(unhealthy, allocation, list(filter(_is_looping, allocation.tasks)), {})
+
+
+def _why_stopped(allocation: Allocation) -> Cause | None:
+    if allocation.desired_status == "evict":
+        return Cause.PREEMPTED
+    if allocation.has_timed_out:
+        return Cause.TIMED_OUT
+    return _STATUS_CAUSES.get(allocation.status, Cause.STOPPED if allocation.is_migrated else None)
 
 
 def of_whole_allocation(allocation: Allocation, cause: Cause) -> Trouble:
@@ -102,30 +116,29 @@ def _of_failed_allocation(allocation: Allocation) -> Trouble:
     trouble = of_whole_allocation(allocation, Cause.UNKNOWN)
     if allocation.is_replacement_planned and not allocation.is_outdated:
         trouble = replace(trouble, phase=Phase.AWAITING_REPLACEMENT)
-    failing = _failing_task(allocation.tasks)
-    return _with_failures(trouble, allocation, *failing) if failing else trouble
+    return _with_failures(trouble, allocation, allocation.tasks, {})
 
 
 def _of_live_allocation(allocation: Allocation, specification: Specification | None) -> Trouble | None:
     lifecycles = specification.lifecycles.get(allocation.group, {}) if specification else {}
     is_stalled = allocation.status == "pending" or any(_is_missed(task, lifecycles) for task in allocation.tasks)
-    last_step = max((allocation.created, *(task.last_step for task in allocation.tasks)))
+    last_step = max((allocation.origin.created, *(task.last_step for task in allocation.tasks)))
     trouble = replace(
         of_whole_allocation(allocation, Cause.UNKNOWN),
         phase=Phase.STARTING if is_stalled else Phase.RUNNING,
-        began=allocation.created,
+        began=allocation.origin.created,
         last_change=last_step,
     )
     for task in allocation.tasks:
         if task.waits_for and is_stalled:
             return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
-    # A task that has failed once and runs again has healed.
-    suspects = [task for task in allocation.tasks if task.state != "running" or _is_looping(task)]
-    failing = _failing_task(suspects)
-    if failing:
-        return _with_failures(trouble, allocation, *failing)
-    if not is_stalled:
-        return replace(trouble, cause=Cause.UNHEALTHY) if allocation.is_unhealthy else None
+    suspects = [task for task in allocation.tasks if task.streak and not _has_healed(task, allocation)]
+    if suspects:
+        return _with_failures(trouble, allocation, suspects, lifecycles)
+    if allocation.is_unhealthy:
+        trouble = replace(trouble, cause=Cause.UNHEALTHY)
+    elif not is_stalled:
+        return None
     for task in allocation.tasks:
         if task.state == "running" and lifecycles.get(task.name) is Lifecycle.PRESTART:
             return replace(trouble, cause=Cause.PRESTART_WAITING, task=task.name)
@@ -145,27 +158,51 @@ def _is_looping(task: Task) -> bool:
     return task.streak is not None and task.streak.failures >= LOOP_FAILURES
 
 
-def _failing_task(tasks: Sequence[Task]) -> tuple[Task, Streak] | None:
-    """Return the task that does not run, or else the task with the newest step, among the tasks with failures."""
-    failing = [(task, task.streak) for task in tasks if task.streak]
-    return max(failing, key=lambda pair: (pair[0].state != "running", pair[0].last_step), default=None)
+def _has_healed(task: Task, allocation: Allocation) -> bool:
+    """Return whether a task runs after a single failure, or had run well when the allocation last changed."""
+    return task.state == "running" and _loop_until(task, allocation) <= allocation.changed
 
 
-def _with_failures(trouble: Trouble, allocation: Allocation, task: Task, streak: Streak) -> Trouble:
-    loop_until = 0.0
-    if _is_looping(task) and trouble.phase is not Phase.GONE:
-        loop_until = math.inf
-        if task.state == "running":
-            # The client's clock dates the start, and may be ahead. The servers' clock dates the change.
-            loop_until = min(task.last_step, allocation.changed) + streak.recovery_seconds
-    # The first failures may have left the events, but an allocation that never became healthy has failed from birth.
-    began = min(streak.first_failure, allocation.created) if allocation.is_unhealthy else streak.first_failure
+def _loop_until(task: Task, allocation: Allocation) -> float:
+    """Return until when a task is crash-looping, provided that its allocation lives on or is replaced."""
+    if task.streak is None or not _is_looping(task):
+        return 0.0
+    if task.state != "running":
+        return math.inf
+    # The client's clock dates the start, and may be ahead. The servers' clock dates the change.
+    return min(task.last_step, allocation.changed) + task.streak.recovery_seconds
+
+
+def _with_failures(
+    trouble: Trouble, allocation: Allocation, tasks: Sequence[Task], lifecycles: Mapping[str, Lifecycle]
+) -> Trouble:
+    """Return the trouble with the cause of one of these tasks. Return it unchanged if none of them has failed."""
+
+    def is_vital(task: Task) -> bool:
+        return lifecycles.get(task.name) is not Lifecycle.LATER
+
+    def rank(task: Task) -> tuple[bool, bool, bool, str]:
+        # A check restarts all tasks of its group, so the choice must not depend on which task has moved last.
+        return not _is_looping(task), not is_vital(task), task.name.startswith("connect-"), task.name
+
+    task = min((task for task in tasks if task.streak), key=rank, default=None)
+    if task is None or task.streak is None:
+        return trouble
+    loop_until = max(_loop_until(task, allocation) for task in tasks)
+    if trouble.phase is Phase.GONE:
+        may_be_replaced = allocation.desired_status == "run" and not allocation.is_outdated
+        loop_until = min(loop_until, allocation.changed + PLANNING_GRACE) if may_be_replaced else 0.0
+    began = task.streak.first_failure
+    if allocation.is_unhealthy:
+        # The first failures may have left the events, but an allocation that was never healthy has failed from birth.
+        began = min(began, allocation.origin.created)
     return replace(
         trouble,
-        cause=streak.cause,
+        cause=task.streak.cause,
         task=task.name,
-        detail=streak.detail,
-        origin=streak.origin,
+        detail=task.streak.detail,
+        origin=task.streak.origin,
+        is_vital=is_vital(task),
         began=began,
         loop_until=loop_until,
     )

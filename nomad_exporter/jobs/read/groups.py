@@ -19,13 +19,26 @@ _NO_ALLOCATIONS = Summary()
 
 def counted_groups(job: ListedJob, scale: Scale, answers: Answers) -> tuple[Group, ...]:
     """Return the task groups of a service or a system job."""
+    is_running = any(counts.running for counts in scale.groups.values())
     # The names come from the counts, because the summaries keep groups that the job no longer has.
-    groups = [_counted_group(job, name, counts, answers) for name, counts in sorted(scale.groups.items())]
-    if job.kind is not JobKind.SYSTEM or not any(counts.running for counts in scale.groups.values()):
-        return tuple(groups)
-    # A system job can have a group for a kind of client that the cluster lacks, or has retired.
-    unused = {shown(name) for name, summary in job.summaries.items() if replace(summary, complete=0) == _NO_ALLOCATIONS}
-    return tuple(group for group in groups if group.running or group.name not in unused)
+    counts_by_name = sorted(scale.groups.items())
+    if job.kind is JobKind.SYSTEM and is_running:
+        counts_by_name = [
+            (name, counts) for name, counts in counts_by_name if counts.running or not _is_unused(job, name, answers)
+        ]
+    return tuple(_counted_group(job, name, counts, answers) for name, counts in counts_by_name)
+
+
+def _is_unused(job: ListedJob, name: str, answers: Answers) -> bool:
+    """Return whether the group of a system job is for a kind of client that the cluster lacks, or has retired."""
+    summary = job.summaries.get(name)
+    if summary is None or replace(summary, complete=0) != _NO_ALLOCATIONS:
+        return False
+    if summary.complete == 0:
+        return True
+    # As long as Nomad has the allocations that have ended, they show whether a drain was the reason.
+    allocations = answers.facts.allocations.last_known(job)
+    return allocations is not None and all(allocation.group != shown(name) for allocation in allocations)
 
 
 def uncounted_groups(job: ListedJob, answers: Answers) -> tuple[Group, ...]:
@@ -72,7 +85,7 @@ def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answe
 
 def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
     """Return whether a drain has ended the newest allocation of a group, and none of its other clients is eligible."""
-    allocations = _of_group(answers.facts.allocations.of(job) or (), group)
+    allocations = _of_group(answers.facts.allocations.last_known(job) or (), group)
     if group.queued or group.disconnected or not allocations:
         return False
     if any(_is_eligible(allocation, answers) and not allocation.is_outdated for allocation in allocations):
@@ -85,6 +98,9 @@ def _is_eligible(allocation: Allocation, answers: Answers) -> bool:
     """Return whether the node of an allocation can get allocations. Without a list of nodes, only a drain denies it."""
     if answers.eligible_nodes is None:
         return not allocation.is_migrated
+    # The list of nodes may have been read before the drain began.
+    if allocation.is_migrated and answers.nodes_index is not None and answers.nodes_index < allocation.modify_index:
+        return False
     return allocation.origin.node_id in answers.eligible_nodes
 
 

@@ -171,6 +171,8 @@ class Runs(Struct, frozen=True, kw_only=True, gc=False):
     """The newest run with one of the ``UNSUCCESSFUL`` outcomes."""
     failure: Ending = Ending(Outcome.FAILURE)
     """How the run of ``last_failure`` has ended."""
+    overlap_until: float = 0.0
+    """A run that was launched before this time has run beside the failed run, and does not make up for it."""
     last_unclear: float | None = None
     idle_since: float
     """A time after which certainly no run was launched. The next launch is the first that is due after this time.
@@ -181,7 +183,9 @@ class Runs(Struct, frozen=True, kw_only=True, gc=False):
     @property
     def is_failing(self) -> bool:
         """Whether a run was unsuccessful, and no later run has succeeded."""
-        return self.last_failure is not None and self.last_failure > (self.last_success or -math.inf)
+        if self.last_failure is None:
+            return False
+        return max(self.last_failure, self.overlap_until) > (self.last_success or -math.inf)
 
 
 class Job(Struct, frozen=True, kw_only=True, gc=False):

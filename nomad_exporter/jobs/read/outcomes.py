@@ -52,7 +52,9 @@ def _by_allocations(last_attempts: list[Allocation]) -> Ending:
     failed = [allocation for allocation in unfinished if allocation.status in ("failed", "lost")]
     if failed:
         return Ending(Outcome.FAILURE, trouble_of(max(failed, key=lambda allocation: allocation.changed)))
-    stopped = [allocation for allocation in unfinished if allocation.desired_status != "run"]
+    stopped = [
+        allocation for allocation in unfinished if allocation.status == "complete" or allocation.desired_status != "run"
+    ]
     if not stopped:
         return Ending(Outcome.UNCLEAR)
     return Ending(Outcome.INTERRUPTED, trouble_of(stopped[0]) or of_whole_allocation(stopped[0], Cause.STOPPED))

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from nomad_exporter.jobs.read.endpoints.allocations import Allocations
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.facts import Facts
-from nomad_exporter.jobs.read.model import UNSUCCESSFUL, Ending, Outcome, Runs
+from nomad_exporter.jobs.read.model import UNSUCCESSFUL, Ending, JobKind, Outcome, Runs
 from nomad_exporter.jobs.read.outcomes import ending_of, launch_time
 
 _UNCLEAR = Ending(Outcome.UNCLEAR)
@@ -52,17 +54,32 @@ def sum_up_runs(
     if _has_gap_in_history(job, runs, earlier):
         idle_times.append(now)
     last_failure = _newest(endings, UNSUCCESSFUL)
-    failure = None if last_failure is None else endings[last_failure]
+    failure = _failure(endings, last_failure, runs)
+    # Dispatched runs work side by side on different inputs, and those that fail usually end last.
+    is_dispatched = job.kind is JobKind.PARAMETERIZED and not job.has_schedule
     return Runs(
         active=len(active),
         oldest_active=min(active, default=None),
         last_launch=last_launch,
         last_success=_newest(endings, {Outcome.SUCCESS}),
         last_failure=last_failure,
-        failure=failure or Ending(Outcome.FAILURE),
+        failure=failure,
+        overlap_until=failure.trouble.began if failure.trouble and is_dispatched else 0.0,
         last_unclear=_newest(endings, {Outcome.UNCLEAR}),
         idle_since=max(idle_times),
     )
+
+
+def _failure(endings: Mapping[float, Ending | None], launch: float | None, runs: Sequence[ListedJob]) -> Ending:
+    """Return the ending of the unsuccessful run that was launched at this time."""
+    failure = None if launch is None else endings[launch]
+    if failure is None:
+        return Ending(Outcome.FAILURE)
+    if failure.trouble is None or any(launch_time(run) == launch for run in runs):
+        return failure
+    # Nomad has collected the run, so no command can show its allocation any more.
+    origin = replace(failure.trouble.origin, allocation_id="")
+    return replace(failure, trouble=replace(failure.trouble, origin=origin))
 
 
 def ending_by_facts(run: ListedJob, allocations: Facts[Allocations] | None) -> Ending | None:

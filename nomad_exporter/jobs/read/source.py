@@ -125,7 +125,7 @@ def _read_rest(
     if isinstance(details, Failure):
         return details
     facts = read_job_facts(session, selected, run_lists, details, before.facts if before else JobFacts())
-    return Answers(job_list, run_lists, details, facts, options.eligible_nodes)
+    return Answers(job_list, run_lists, details, facts, options.eligible_nodes, options.nodes_index)
 
 
 def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:

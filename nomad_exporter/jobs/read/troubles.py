@@ -26,6 +26,7 @@ class Cause(StrEnum):
     TEMPLATE_WAITING = "template_waiting"
     PRESTART_WAITING = "prestart_waiting"
 
+    TIMED_OUT = "timed_out"
     PREEMPTED = "preempted"
     STOPPED = "stopped"
     NODE_LOST = "node_lost"
@@ -55,6 +56,8 @@ class Origin(Struct, frozen=True, kw_only=True, gc=False):
     """The allocation in which something has happened."""
 
     allocation_id: str = ""
+    """Empty if no allocation is known, or if Nomad has collected it."""
+    created: float = 0.0
     node_id: str = ""
     node_name: str = ""
 
@@ -85,9 +88,16 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """After a failure and a replacement, this is the allocation that has failed, because it has the logs."""
     phase: Phase = Phase.GONE
     is_canary: bool = False
+    is_vital: bool = True
+    """False if the allocation works without the task, as it does without a poststart task."""
     began: float = 0.0
     """When the first known sign of the trouble appeared."""
     last_change: float = 0.0
     """When the allocation last made a step, such as a start, a failure or its end."""
     loop_until: float = 0.0
     """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""
+
+    @property
+    def costs_an_allocation(self) -> bool:
+        """Whether the trouble takes away one of the allocations that the job should run."""
+        return self.is_vital and not self.is_canary

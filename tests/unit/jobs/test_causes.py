@@ -6,10 +6,16 @@ from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read import session
 from nomad_exporter.jobs.read.endpoints import allocations as allocations_endpoint
 from nomad_exporter.nomad.reply import Reply
-from tests.support.job_server import START, JobServer, allocation, recorded_allocations
+from tests.support.job_server import START, JobServer, allocation, json_reply, recorded_allocations
 from tests.support.task_events import crash, event, restart, running_since, task
 
 SIDECAR = {"Hook": "prestart", "Sidecar": True}
+
+WORDY_START = [event("Driver", 0)] * 3
+CHECK_FAILS = restart(5, 15, "healthcheck: x")
+
+FAILS_FOR_GOOD = event("Not Restarting", 15, FailsTask=True)
+FAILED_TWICE = task("dead", *crash(0, 5), event("Terminated", 15, ExitCode=1), FAILS_FOR_GOOD, failed=True)
 
 
 @pytest.fixture
@@ -108,6 +114,10 @@ def test_real_batch_job_succeeds_only_if_its_work_has_ended_by_itself(server, na
         (running_since(25, *restart(0, 5, "User requested"), *restart(10, 15, "User requested")), "running"),
         (running_since(25, *restart(0, 5, "Template with change_mode restart"), *crash(10, 15)), "running"),
         (running_since(25, *restart(0, 5, "healthcheck: x"), *restart(10, 15, "healthcheck: x")), "crash_looping"),
+        (running_since(-40, *crash(-160, -70), *crash(-55, -54)), "running"),
+        (running_since(25, *crash(-9000, -8999), *crash(-8980, -8979), event("Started", -8960)), "running"),
+        ({**running_since(25, *WORDY_START, *CHECK_FAILS, *WORDY_START), "Restarts": 2}, "crash_looping"),
+        ({**running_since(25, *WORDY_START, *CHECK_FAILS, *WORDY_START), "Restarts": 1}, "running"),
     ],
     ids=[
         "one crash",
@@ -118,6 +128,10 @@ def test_real_batch_job_succeeds_only_if_its_work_has_ended_by_itself(server, na
         "restarts by a user",
         "restart by a template",
         "restarts by a check",
+        "long run before a fast loop",
+        "reboot long after a loop",
+        "loop with many events",
+        "one failure with many events",
     ],
 )
 def test_running_task_loops_if_it_has_failed_twice_and_not_run_well_since(server, app, state):
@@ -145,11 +159,10 @@ def test_clock_of_a_client_that_is_ahead_does_not_prolong_a_loop(server):
 
 @pytest.mark.parametrize(("version", "state"), [(0, "crash_looping"), (1, "running")])
 def test_replacement_inherits_the_loop_unless_it_is_a_new_version(server, version, state):
-    failing = task("dead", *crash(0, 5), event("Started", 10), event("Not Restarting", 15, FailsTask=True), failed=True)
     replacement = allocation("running", created=2, version=version, ended=START + 25)
     server.put("web", summary={"Running": 1, "Failed": 1})
     server.allocations["web"] = [
-        allocation("failed", desired="stop", TaskStates={"app": failing}),
+        allocation("failed", desired="stop", TaskStates={"app": FAILED_TWICE}),
         {**replacement, "TaskStates": {"app": running_since(25)}},
     ]
 
@@ -271,3 +284,170 @@ def test_system_job_that_has_failed_on_one_node_is_not_drained_with_another(serv
     verdict = verdict_of(server, "logs")
 
     assert (verdict.state, verdict.cause) == ("not_running", "exited")
+
+
+def test_system_job_is_drained_although_the_list_of_nodes_is_older_than_the_drain(server):
+    server.put("logs", Type="system", summary={"Complete": 1})
+    server.allocations["logs"] = [
+        allocation("complete", desired="stop", DesiredTransition={"Migrate": True}, ModifyIndex=8)
+    ]
+
+    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_index=7).state == "drained"
+
+
+@pytest.mark.parametrize(
+    ("allocations", "state"),
+    [
+        ([allocation("complete", desired="stop", TaskGroup="office", DesiredTransition={"Migrate": True})], "running"),
+        ([allocation("complete", desired="stop", TaskGroup="office")], "not_running"),
+        ([], "running"),
+    ],
+    ids=["drained", "stopped by a new version", "collected"],
+)
+def test_group_of_a_system_job_may_run_nowhere_after_a_drain(server, allocations, state):
+    server.put("logs", Type="system")["JobSummary"]["Summary"]["office"] = {"Complete": 1}
+    counts = {"app": {"Desired": 1, "Running": 1}, "office": {"Desired": 1, "Running": 0}}
+    server.faults["/scale"] = json_reply({"TaskGroups": counts})
+    server.allocations["logs"] = allocations
+
+    assert verdict_of(server, "logs").state == state
+
+
+def test_loop_outlasts_the_moment_in_which_nomad_plans_the_replacement(server):
+    server.put("web", summary={"Failed": 1}, Status="dead")
+    server.allocations["web"] = [allocation("failed", ended=START + 15, TaskStates={"app": FAILED_TWICE})]
+
+    assert [verdict_of(server).state for _ in range(2)] == ["crash_looping", "given_up"]
+
+
+def test_loop_of_the_old_version_lasts_beside_a_canary(server):
+    server.put("web", summary={"Failed": 1, "Running": 1}, scale={"Running": 0})
+    server.allocations["web"] = [
+        allocation("failed", ended=START - 600, FollowupEvalID="planned", TaskStates={"app": FAILED_TWICE}),
+        allocation("running", created=2, version=1, DeploymentStatus={"Canary": True}),
+    ]
+
+    verdict = verdict_of(server)
+
+    assert (verdict.state, verdict.condition) == ("crash_looping", "degraded")
+
+
+@pytest.mark.parametrize(
+    ("events", "cause"), [([event("Started", 0)], "unhealthy"), ([*crash(0, 5), *crash(10, 15)], "exited")]
+)
+def test_failed_deployment_has_the_cause_of_the_canary_that_it_has_stopped(server, events, cause):
+    server.put("web", summary={"Running": 1, "Complete": 1})
+    server.deploy("web", "failed")
+    canary = {"DeploymentStatus": {"Canary": True, "Healthy": False}, "version": 1, "created": 2}
+    tasks = {"app": task("dead", *events, event("Killing", 20))}
+    server.allocations["web"] = [
+        allocation("running"),
+        allocation("complete", desired="stop", TaskStates=tasks, **canary),
+    ]
+
+    verdict = verdict_of(server)
+
+    assert (verdict.state, verdict.cause) == ("deployment_failed", cause)
+
+
+def test_task_that_waits_after_a_reboot_is_only_starting(server):
+    app = task("pending", *crash(-9000, -8999), *crash(-8980, -8979), event("Started", -8960))
+    server.put("web", summary={"Starting": 1})
+    server.allocations["web"] = [allocation("pending", CreateTime=0, TaskStates={"app": app})]
+
+    assert verdict_of(server).state == "starting"
+
+
+def test_looping_poststart_task_costs_no_allocation(server):
+    server.put("web")
+    server.tasks["web"] = [{"Name": "app"}, {"Name": "notify", "Lifecycle": {"Hook": "poststart"}}]
+    tasks = {"app": running_since(0), "notify": running_since(25, *crash(0, 5), *crash(10, 15))}
+    server.stir("web", allocation("running", ended=START + 25, TaskStates=tasks))
+
+    verdict = verdict_of(server)
+
+    assert (verdict.state, verdict.condition, verdict.trouble.task) == ("crash_looping", "faulty", "notify")
+
+
+@pytest.mark.parametrize(
+    "proxy",
+    [
+        task("pending", *crash(0, 26)),
+        running_since(26, *crash(0, 5), *crash(10, 15)),
+        task("pending", *crash(0, 5), *crash(10, 15)),
+    ],
+)
+def test_loop_stays_that_of_the_main_task_whatever_its_proxy_does(server, proxy):
+    server.put("web")
+    tasks = {"web": running_since(25, *crash(0, 5), *crash(10, 15)), "connect-proxy-web": proxy}
+    server.stir("web", allocation("running", ended=START + 26, TaskStates=tasks))
+
+    verdict = verdict_of(server)
+
+    assert (verdict.state, verdict.trouble.task) == ("crash_looping", "web")
+
+
+def test_batch_task_loops_however_long_each_attempt_takes(server):
+    server.put("import", Type="batch")
+    app = running_since(-400, *crash(-2400, -1410), *crash(-1400, -410))
+    server.stir("import", allocation("running", ended=START - 400, TaskStates={"app": app}))
+
+    assert verdict_of(server, "import").state == "crash_looping"
+
+
+def test_exit_code_of_windows_is_told(server):
+    app = task("dead", event("Terminated", 15, ExitCode=0xC0000005), FAILS_FOR_GOOD, failed=True)
+    server.put("web", summary={"Failed": 1})
+    server.allocations["web"] = [allocation("failed", TaskStates={"app": app})]
+
+    assert "exited with code 3221225477" in verdict_of(server).summary
+
+
+def completed(*types, **fields):
+    return allocation("complete", TaskStates={"app": task("dead", *(event(kind, 0) for kind in types))}, **fields)
+
+
+@pytest.mark.parametrize(
+    ("allocations", "state", "cause"),
+    [
+        ([completed("Started", "Killing", "Terminated")], "interrupted", "stopped"),
+        ([completed(ClientDescription="allocation exceeded max_run_duration")], "interrupted", "timed_out"),
+        ([completed("Started", "Terminated", "Killing")], "succeeded", None),
+        (
+            [completed("Started", "Terminated"), completed("Started", "Killing", created=2, desired="stop")],
+            "succeeded",
+            None,
+        ),
+    ],
+    ids=["killed by its client", "timed out", "cleaned up after its end", "reconnected"],
+)
+def test_completed_allocation_is_a_success_only_if_it_was_not_killed(server, allocations, state, cause):
+    server.put("import", Type="batch", Status="dead", summary={"Complete": len(allocations)})
+    server.allocations["import"] = allocations
+
+    verdict = verdict_of(server, "import")
+
+    assert (verdict.state, verdict.cause) == (state, cause)
+
+
+def test_collected_run_keeps_its_cause_and_loses_its_command(server):
+    server.put_periodic("backup", launches=1)
+    run = server.put_run("backup", START, Failed=1)
+    server.allocations[run] = [allocation("failed", TaskStates={"app": FAILED_TWICE})]
+    assert verdict_of(server, "backup").remedy_in("").command.startswith("nomad alloc logs")
+
+    server.purge(run)
+
+    verdict = verdict_of(server, "backup")
+    assert "task app exited with code 1" in verdict.summary
+    assert verdict.remedy_in("").command.startswith("nomad job status")
+
+
+@pytest.mark.parametrize(("dispatched", "state"), [(1, "failed"), (20, "parameterized")])
+def test_failure_of_a_dispatched_run_is_not_ended_by_a_run_beside_it(server, dispatched, state):
+    server.put("convert", summary={}, Type="batch", ParameterizedJob=True)
+    run = server.put_dispatched("convert", START, Failed=1)
+    server.allocations[run] = [allocation("failed", TaskStates={"app": FAILED_TWICE})]
+    server.put_dispatched("convert", START + dispatched, Complete=1)
+
+    assert verdict_of(server, "convert").state == state

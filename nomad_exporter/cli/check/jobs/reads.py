@@ -9,7 +9,7 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.regions import Access, is_server
-from nomad_exporter.jobs.read.model import Job, Jobs
+from nomad_exporter.jobs.read.model import Job, JobKind, Jobs
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.source import read_jobs
 from nomad_exporter.jobs.report.selection import JobSelection
@@ -76,9 +76,8 @@ class JobReader:
         nodes = read_node_list(session, None)
         if isinstance(nodes, Failure):
             return jobs
-        outcome = self._read_all(
-            agent, replace(self._options(agent), eligible_nodes=nodes.eligible_ids), jobs, deadline
-        )
+        options = replace(self._options(agent), eligible_nodes=nodes.eligible_ids, nodes_index=nodes.index)
+        outcome = self._read_all(agent, options, jobs, deadline)
         return outcome if isinstance(outcome, Jobs) else jobs
 
     def _read_all(
@@ -127,5 +126,7 @@ class JobReader:
 
 
 def _depends_on_nodes(job: Job) -> bool:
-    """Return whether a system job is missing or drained, and that may be wrong without a list of eligible nodes."""
-    return bool(job.missing_nodes) or any(group.is_drained for group in job.groups)
+    """Return whether a system job has allocations that have ended, and that count only if their nodes are eligible."""
+    if job.kind is not JobKind.SYSTEM:
+        return False
+    return bool(job.missing_nodes) or any(group.troubles and not group.running for group in job.groups)

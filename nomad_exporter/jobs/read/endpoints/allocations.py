@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -21,7 +21,14 @@ from nomad_exporter.jobs.read.endpoints.fields import (
     to_seconds,
 )
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
-from nomad_exporter.jobs.read.endpoints.task_events import Event, Streak, has_finished, missing_dependency, read_history
+from nomad_exporter.jobs.read.endpoints.task_events import (
+    Event,
+    Past,
+    Streak,
+    missing_dependency,
+    read_history,
+    was_killed,
+)
 from nomad_exporter.jobs.read.model import Capability
 from nomad_exporter.jobs.read.session import JobRequest
 from nomad_exporter.jobs.read.troubles import Origin
@@ -57,7 +64,7 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """Nomad's ``ClientStatus``."""
     desired_status: str
     is_outdated: bool
-    """Whether the job has allocations of a newer version."""
+    """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
     is_unhealthy: bool
     is_migrated: bool
@@ -65,8 +72,10 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     is_replacement_planned: bool
     has_finished: bool
     """Whether the allocation has completed without being stopped."""
-    created: float
+    has_timed_out: bool
+    """Whether the allocation was killed at its ``max_run_duration``."""
     changed: float
+    modify_index: int
     tasks: tuple[Task, ...]
 
     @property
@@ -91,6 +100,7 @@ def allocations_request(job: ListedJob) -> JobRequest[Allocations]:
 class _TaskState(Struct, gc=False, rename="pascal"):
     state: Name = ""
     failed: bool = False
+    restarts: int = 0
     events: Annotated[list[Event], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
 
 
@@ -111,12 +121,14 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
     node_name: Name = ""
     desired_status: Name
     client_status: Name
+    client_description: str = ""
     desired_transition: _Transition | None = None
     deployment_status: _DeploymentStatus | None = None
     followup_eval_id: str = msgspec.field(name="FollowupEvalID", default="")
     task_states: dict[Name, _TaskState] | None = None
     job_version: Count = 0
     create_index: int = 0
+    modify_index: int = 0
     create_time: Nanoseconds = 0
     modify_time: Nanoseconds = 0
 
@@ -124,33 +136,48 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
     def is_canary(self) -> bool:
         return self.deployment_status is not None and self.deployment_status.canary
 
+    @property
+    def is_unhealthy(self) -> bool:
+        return self.deployment_status is not None and self.deployment_status.healthy is False
+
+
+class _Context(NamedTuple):
+    """What is known about the job of an allocation."""
+
+    newest_version: int
+    is_batch: bool
+
 
 _BODY = Decoder(list[_Entry])
+
+_TIMED_OUT = "allocation exceeded max_run_duration"
 
 
 def _decode(job: ListedJob, reply: Reply) -> Allocations:
     # The list of a namespace also has the allocations of a purged job with the same ID, whose versions may be higher.
     entries = [entry for entry in _BODY.decode(reply.body) if entry.create_index >= job.create_index]
     entries.sort(key=lambda entry: entry.create_index)
-    newest_version = max((entry.job_version for entry in entries), default=0)
+    newest_version = max((entry.job_version for entry in entries if not entry.is_canary), default=0)
     is_on_each_node = job.type in ("system", "sysbatch")
     by_place: dict[tuple[str, str, bool], list[_Entry]] = {}
     for entry in entries:
         # A replacement has the name of the allocation that it replaces, such as "web.app[0]". So does a canary.
         slot = entry.node_id if is_on_each_node else entry.name
         by_place.setdefault((entry.task_group, slot, entry.is_canary), []).append(entry)
-    return tuple(allocation for chain in by_place.values() for allocation in _current(chain, newest_version))
+    context = _Context(newest_version, is_batch=job.type in ("batch", "sysbatch"))
+    return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
 
 
-def _current(chain: Sequence[_Entry], newest_version: int) -> Iterator[Allocation]:
+def _current(chain: Sequence[_Entry], context: _Context) -> Iterator[Allocation]:
     """Yield the live allocations of one place and its last allocation. ``chain`` has the oldest allocation first."""
+    last = _last(chain)
     failed_tasks: Mapping[str, Streak] = {}
     previous_version = None
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
         inherited: Mapping[str, Streak] = failed_tasks if entry.job_version == previous_version else {}
-        allocation = _allocation(entry, inherited, newest_version)
-        if allocation.is_live or entry is chain[-1]:
+        allocation = _allocation(entry, inherited, context)
+        if allocation.is_live or entry is last:
             yield allocation
         previous_version = entry.job_version
         failed_tasks = {}
@@ -158,36 +185,67 @@ def _current(chain: Sequence[_Entry], newest_version: int) -> Iterator[Allocatio
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
 
 
-def _allocation(entry: _Entry, inherited: Mapping[str, Streak], newest_version: int) -> Allocation:
+def _last(chain: Sequence[_Entry]) -> _Entry:
+    """Return the newest allocation of a place, unless Nomad has stopped it because an older one has reconnected."""
+    newest = chain[-1]
+    if newest.desired_status == "run":
+        return newest
+    kept = [entry for entry in chain if entry.desired_status == "run" and entry.job_version == newest.job_version]
+    return next((entry for entry in kept if entry.client_status in ("running", "complete")), newest)
+
+
+def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Context) -> Allocation:
     origin = Origin(
-        allocation_id=entry.id, node_id=entry.node_id, node_name=shown(entry.node_name or entry.node_id[:8])
+        allocation_id=entry.id,
+        created=to_seconds(entry.create_time),
+        node_id=entry.node_id,
+        node_name=shown(entry.node_name or entry.node_id[:8]),
     )
     states = {shown(name): state for name, state in (entry.task_states or {}).items()}
     if not states and entry.client_status == "pending":
         states = dict.fromkeys(inherited, _TaskState("pending"))  # The client has not reported yet.
-    is_wanted = entry.desired_status == "run"
-    events_by_task = [state.events or () for state in states.values()]
+    changed = to_seconds(entry.modify_time)
+    tasks = []
+    for name, state in sorted(states.items(), key=lambda item: item[0]):
+        waits_since = changed if state.state == "pending" else None
+        past = Past(origin, inherited.get(name), state.restarts, context.is_batch, waits_since)
+        tasks.append(_task(name, state, past, entry))
     return Allocation(
         origin=origin,
         group=shown(entry.task_group),
         status=entry.client_status,
         desired_status=entry.desired_status,
-        is_outdated=entry.job_version < newest_version,
+        is_outdated=entry.job_version < context.newest_version,
         is_canary=entry.is_canary,
-        is_unhealthy=entry.deployment_status is not None and entry.deployment_status.healthy is False,
+        is_unhealthy=entry.is_unhealthy,
         is_migrated=entry.desired_transition is not None and bool(entry.desired_transition.migrate),
-        is_replacement_planned=is_wanted and bool(entry.followup_eval_id),
-        has_finished=entry.client_status == "complete" and (is_wanted or has_finished(events_by_task)),
-        created=to_seconds(entry.create_time),
-        changed=to_seconds(entry.modify_time),
-        tasks=tuple(_task(name, states[name], origin, inherited.get(name)) for name in sorted(states)),
+        is_replacement_planned=entry.desired_status == "run" and bool(entry.followup_eval_id),
+        has_finished=_has_finished(entry),
+        has_timed_out=entry.client_description == _TIMED_OUT,
+        changed=changed,
+        modify_index=entry.modify_index,
+        tasks=tuple(tasks),
     )
 
 
-def _task(name: str, state: _TaskState, origin: Origin, inherited: Streak | None) -> Task:
+def _has_finished(entry: _Entry) -> bool:
+    if entry.client_status != "complete" or entry.client_description == _TIMED_OUT:
+        return False
+    events_by_task = [state.events or () for state in (entry.task_states or {}).values()]
+    if any(map(was_killed, events_by_task)):
+        return False
+    has_exited = any(event.type == "Terminated" for events in events_by_task for event in events)
+    return has_exited or entry.desired_status == "run"
+
+
+def _task(name: str, state: _TaskState, past: Past, entry: _Entry) -> Task:
     events = state.events or ()
-    streak, last_step = read_history(events, origin, inherited)
-    if state.state == "dead" and not state.failed:
-        streak = None  # The task has finished its work, or was killed together with the task that has failed.
+    streak, last_step = read_history(events, past)
+    # Such a task has finished its work, or was killed together with the task that has failed.
+    has_ended_well = state.state == "dead" and not state.failed
+    # But a failed deployment also stops the canaries that keep crashing.
+    is_stopped_canary = entry.client_status == "complete" and entry.is_unhealthy
+    if has_ended_well and not is_stopped_canary:
+        streak = None
     waits_for = missing_dependency(events) if state.state == "pending" else ""
     return Task(name=name, state=state.state, streak=streak, last_step=last_step, waits_for=waits_for)

@@ -10,10 +10,12 @@ restart for which Nomad names the restart policy as the reason.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Annotated, NamedTuple
 
-from msgspec import Struct
+from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.fields import Count, Nanoseconds, to_seconds
 from nomad_exporter.jobs.read.troubles import Cause, Origin
@@ -22,7 +24,7 @@ MIN_RECOVERY = 60.0
 """The seconds for which a task must run at least to end its crash loop."""
 
 STABLE_UPTIME = 300.0
-"""A failure after so many seconds of running has nothing to do with earlier failures."""
+"""If a task of a service or a system job fails after so many seconds of running, earlier failures no longer count."""
 
 
 class _Details(Struct, gc=False):
@@ -35,7 +37,8 @@ class Event(Struct, gc=False, kw_only=True, rename="pascal"):
     type: str
     time: Nanoseconds = 0
     fails_task: bool = False
-    exit_code: Count = 0
+    exit_code: Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)] = 0
+    """On Windows, it can exceed 31 bits."""
     signal: Count = 0
     restart_reason: str = ""
     display_message: str = ""
@@ -50,13 +53,23 @@ class Streak(Struct, frozen=True, kw_only=True, gc=False):
     origin: Origin
     failures: int
     first_failure: float
-    longest_uptime: float
-    """The longest time for which the task has run between two of these failures, or before the first."""
+    """When the oldest of these failures happened that Nomad still knows."""
+    recovery_seconds: float
+    """How long the task must run until it has recovered. A slow loop needs longer than a fast one."""
 
-    @property
-    def recovery_seconds(self) -> float:
-        """How long the task must run until it has recovered. A slow loop needs longer than a fast one."""
-        return min(max(MIN_RECOVERY, 2 * self.longest_uptime), STABLE_UPTIME)
+
+class Past(NamedTuple):
+    """What is known about a task besides its events."""
+
+    origin: Origin
+    inherited: Streak | None
+    """The streak of the same task in the allocation that this allocation has replaced."""
+    restarts: int
+    """All restarts of the task, including those whose events are gone."""
+    is_batch: bool
+    """Whether the task is meant to end, so that no time of running is a success."""
+    waits_since: float | None
+    """A time since which the task has been pending at least. None if it is not pending."""
 
 
 class History(NamedTuple):
@@ -101,49 +114,85 @@ _ORDERLY_ENDS = ("Leader Task Dead", "Main Tasks Dead")
 """The events after which Nomad kills a task because the work of its allocation is done."""
 
 
-def read_history(events: Sequence[Event], origin: Origin, inherited: Streak | None) -> History:
-    """Return the history of a task. ``inherited`` is the streak of the same task in the allocation before."""
+def read_history(events: Sequence[Event], past: Past) -> History:
+    """Return the history of a task."""
+    is_whole = not events or events[0].type == "Received"
     # If the first events are gone, the task may have run well since the inherited failures.
-    streak = inherited if not events or events[0].type == "Received" else None
+    streak = past.inherited if is_whole else None
+    has_hidden_restart = not is_whole and past.restarts > sum(event.type == "Restarting" for event in events)
     last_step = 0.0
-    attempt: list[Event] = []
-    for event in events:
-        attempt.append(event)
-        if event.type == "Started":
-            last_step = to_seconds(event.time)
-        if event.type != "Restarting" and not event.fails_task:
-            continue
-        last_step = to_seconds(event.time)
-        if event.fails_task or event.restart_reason:
-            streak = _after_failure(streak, attempt, origin)
-        elif streak and _uptime(attempt) >= streak.recovery_seconds:
+    for attempt in _attempts(events, past.waits_since):
+        last_step = max(last_step, attempt.started or 0.0, attempt.ended or 0.0)
+        if attempt.has_failed:
+            streak = _after_failure(streak, attempt, past, follows_restart=has_hidden_restart)
+        elif streak and attempt.uptime >= streak.recovery_seconds:
             streak = None
-        if event.fails_task:
-            break
-        attempt = []
+        has_hidden_restart = False
     return History(streak, last_step)
 
 
-def _after_failure(earlier: Streak | None, attempt: Sequence[Event], origin: Origin) -> Streak:
-    cause, detail = _classify(attempt)
-    uptime = _uptime(attempt)
-    if uptime >= STABLE_UPTIME:
-        earlier = None
-        uptime = 0.0
-    return Streak(
+class _Attempt(NamedTuple):
+    """One life of a task, from its preparation to its end."""
+
+    events: Sequence[Event]
+    started: float | None
+    ended: float | None = None
+    has_failed: bool = False
+
+    @property
+    def uptime(self) -> float:
+        """The seconds for which the task has run, or 0 if its start or its end is not known."""
+        if self.started is None or self.ended is None:
+            return 0.0
+        return self.ended - self.started
+
+
+def _attempts(events: Sequence[Event], waits_since: float | None) -> Iterator[_Attempt]:
+    """Divide the events of a task into its attempts. A reboot of the client ends an attempt without any event."""
+    own: list[Event] = []
+    started = None
+    for event in events:
+        time = to_seconds(event.time)
+        if event.type == "Started":
+            if started is not None:
+                yield _Attempt(own, started, time)
+                own = []
+            started = time
+        own.append(event)
+        if event.fails_task:
+            yield _Attempt(own, started, time, has_failed=True)
+            return
+        if event.type == "Restarting":
+            yield _Attempt(own, started, time, has_failed=bool(event.restart_reason))
+            own = []
+            started = None
+    if started is not None:
+        yield _Attempt(own, started, waits_since)
+
+
+def _after_failure(earlier: Streak | None, attempt: _Attempt, past: Past, *, follows_restart: bool) -> Streak:
+    """Return the streak after a failed attempt. ``follows_restart`` says that a restart has left the events."""
+    cause, detail = _classify(attempt.events)
+    first = Streak(
         cause=cause,
         detail=detail,
-        origin=origin,
-        failures=earlier.failures + 1 if earlier else 1,
-        first_failure=earlier.first_failure if earlier else to_seconds(attempt[-1].time),
-        longest_uptime=max(uptime, earlier.longest_uptime if earlier else 0.0),
+        origin=past.origin,
+        failures=1,
+        first_failure=attempt.ended or 0.0,
+        recovery_seconds=MIN_RECOVERY,
     )
-
-
-def _uptime(attempt: Sequence[Event]) -> float:
-    """Return the seconds from the start of an attempt to its last event, or 0 if no start is known."""
-    starts = [event.time for event in attempt if event.type == "Started"]
-    return to_seconds(attempt[-1].time - starts[-1]) if starts else 0.0
+    stable_uptime = math.inf if past.is_batch else STABLE_UPTIME
+    # If each attempt has many events, the ten newest events do not always reach back to the previous failure.
+    if earlier is None and follows_restart and attempt.started is not None:
+        earlier = first
+    if earlier is None or attempt.uptime >= stable_uptime:
+        return first
+    return replace(
+        first,
+        failures=earlier.failures + 1,
+        first_failure=earlier.first_failure,
+        recovery_seconds=max(earlier.recovery_seconds, min(2 * attempt.uptime, stable_uptime)),
+    )
 
 
 def _classify(attempt: Sequence[Event]) -> tuple[Cause, str]:
@@ -176,8 +225,11 @@ def missing_dependency(events: Sequence[Event]) -> str:
     return next((kind for beginning, kind in _DEPENDENCIES.items() if text.startswith(beginning)), "")
 
 
-def has_finished(events_by_task: Sequence[Sequence[Event]]) -> bool:
-    """Return whether the tasks of an allocation have ended by themselves, and not because Nomad has stopped them."""
-    types_by_task = [{event.type for event in events} for events in events_by_task]
-    was_killed = any("Killing" in types and types.isdisjoint(_ORDERLY_ENDS) for types in types_by_task)
-    return not was_killed and any("Terminated" in types for types in types_by_task)
+def was_killed(events: Sequence[Event]) -> bool:
+    """Return whether Nomad has killed a task whose work was not done."""
+    types = [event.type for event in events]
+    if "Killing" not in types or not set(types).isdisjoint(_ORDERLY_ENDS):
+        return False
+    # Nomad also kills a task that has already ended, when it cleans up the allocation.
+    steps = [kind for kind in types[: types.index("Killing")] if kind in ("Started", "Terminated", "Restarting")]
+    return steps[-1:] != ["Terminated"]

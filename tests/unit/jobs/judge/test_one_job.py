@@ -223,11 +223,27 @@ TROUBLES = {
     "is a loop after a new version": (
         service(group(0, 1, troubles=(loop(),)), submitted=NOON - MINUTE),
         f"crash_looping down: 0 of 1 running steadily; {LOOP}; "
-        "this began shortly after a new version was submitted at 2026-12-26 11:59 UTC",
+        "a new version was submitted shortly before, at 2026-12-26 11:59 UTC",
     ),
     "is a loop long after a new version": (
         service(group(0, 1, troubles=(loop(),)), submitted=ELEVEN),
         f"crash_looping down: 0 of 1 running steadily; {LOOP}",
+    ),
+    "is a loop in an allocation that is older than the new version": (
+        service(group(0, 1, troubles=(loop(began=NOON + 2),)), submitted=NOON + 1),
+        f"crash_looping down: 0 of 1 running steadily; {LOOP}",
+    ),
+    "is one of two loops, whichever is newer": (
+        service(group(0, 2, troubles=(loop(), replace(loop(began=NOW), cause=Cause.OUT_OF_MEMORY)))),
+        f"crash_looping down: 0 of 2 running steadily; {LOOP}",
+    ),
+    "has healed before the deployment that has failed": (
+        service(
+            group(2, 2, troubles=(loop(Phase.RUNNING, loop_until=NOON),)),
+            deployment=deployment("failed"),
+            submitted=NOON + 1,
+        ),
+        f"deployment_failed faulty: 2 of 2 running; {FAILED}",
     ),
     "is a first failure": (
         service(group(0, 1, troubles=(trouble("driver", Phase.AWAITING_REPLACEMENT),))),
@@ -246,7 +262,10 @@ TROUBLES = {
         "replacing degraded: 1 of 2 running; 1 starting or restarting",
     ),
     "is a preemption": (
-        service(group(0, 1, queued=1, placement_reason=MEMORY, troubles=(trouble("preempted", task=""),))),
+        service(
+            group(0, 1, queued=1, placement_reason=MEMORY, troubles=(trouble("preempted", task=""),)),
+            deployment=deployment("running"),
+        ),
         f"unplaceable down: 0 of 1 running; an allocation on c1 was preempted by a job of higher priority; {NO_MEMORY}",
     ),
     "is a prestart task that hangs": (
@@ -262,8 +281,12 @@ TROUBLES = {
         f"not_starting degraded: 1 of 2 running; {TEMPLATE}; {DEPLOYING}",
     ),
     "has left only a canary": (
-        service(group(0, 1, canaries=1), deployment=deployment("awaiting_promotion")),
-        f"partly_running degraded: 0 of 1 running; 1 canary runs; {CANARIES}",
+        service(
+            group(0, 1, canaries=1, troubles=(OUT_OF_MEMORY,)),
+            deployment=deployment("awaiting_promotion"),
+            submitted=NOW,
+        ),
+        f"partly_running degraded: 0 of 1 running; 1 canary runs; task web ran out of memory; {CANARIES}",
     ),
 }
 
@@ -299,6 +322,10 @@ SYSTEM_JOBS = {
     ),
     "is scaled to 0": (system(group(0, 0)), "scaled_to_zero ok: scaled to 0"),
     "matches no client": (system(group(0)), "not_running down: 0 running; no available client matches the job"),
+    "does not fit on a node, and was drained from another": (
+        system(group(2, queued=1, placement_reason=MEMORY, troubles=(trouble("stopped", task=""),))),
+        f"unplaceable degraded: 2 running; {NO_MEMORY}",
+    ),
     "was drained": (system(group(0, is_drained=True)), "drained ok: 0 running; its clients were drained"),
     "has a drained group": (system(group(2), group(0, name="office", is_drained=True)), "running ok: 2 running"),
     "starts on a node, without read-job": (
@@ -560,7 +587,7 @@ def test_due_time(situation, due):
         ("trouble is a loop of a canary", "nomad alloc logs -stderr -namespace=shop -task=web 0a1b2c3d"),
         ("trouble has made Nomad give up", f"by itself. {BEFORE_COMMAND}nomad alloc status -namespace=shop 0a1b2c3d"),
         ("trouble has left only a canary", "promote them. To do that: nomad job promote -namespace=shop pay"),
-        ("batch job was killed by a drain", f"run the job again. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
+        ("batch job was killed by a drain", f"Nomad does not. {BEFORE_COMMAND}nomad node status 9f8e7d6c"),
         ("periodic job hangs", "nomad job status -namespace=shop pay/periodic-1798279200"),
     ],
 )
