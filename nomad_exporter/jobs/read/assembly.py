@@ -6,7 +6,7 @@ carried over from the previous read.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -69,9 +69,9 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         case JobKind.BATCH:
             return _with_ending(job, listed, answers)
         case JobKind.PERIODIC:
-            return _with_scheduled_runs(job, listed, answers, _earlier(listed, before), now)
+            return _with_scheduled_runs(job, listed, answers, _earlier(listed, answers, before), now)
         case JobKind.PARAMETERIZED:
-            return _with_dispatched_runs(job, listed, answers, _earlier(listed, before))
+            return _with_dispatched_runs(job, listed, answers, _earlier(listed, answers, before))
 
 
 def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
@@ -129,14 +129,27 @@ def _importance(runs: Runs) -> tuple[bool, float]:
     return runs.is_failing, runs.last_launch or 0.0
 
 
-def _earlier(listed: ListedJob, before: Memory) -> Earlier | None:
+def _earlier(listed: ListedJob, answers: Answers, before: Memory) -> Earlier | None:
     """Return a job with runs as the previous read saw it, unless what was known then has been disproved."""
     old_job = before.jobs.get(listed.key)
     if before.answers is None or old_job is None or old_job.runs is None:
         return None
     old_listed = before.answers.job_list.jobs[listed.key]
-    is_new_job = old_listed.create_index != listed.create_index
-    is_restored = listed.summary_index < old_listed.summary_index or listed.spec_index < old_listed.spec_index
-    if is_new_job or is_restored:
+    if old_listed.create_index != listed.create_index:
+        return None
+    if _is_restored(old_listed, before.answers.run_lists.of(old_listed), listed, answers.run_lists.of(listed)):
         return None
     return Earlier(old_listed, old_job.runs)
+
+
+def _is_restored(old: ListedJob, old_runs: Sequence[ListedJob], new: ListedJob, new_runs: Sequence[ListedJob]) -> bool:
+    """Return whether a snapshot has been restored between two reads of a job and its runs."""
+    if new.summary_index < old.summary_index or new.spec_index < old.spec_index:
+        return True
+    old_keys = {run.key for run in old_runs}
+    launched = {run.key for run in new_runs if run.create_index > old.summary_index} - old_keys
+    # A run that begins after the restore raises the index again, but not the count of the launches that were undone.
+    if new.launches >= old.launches + len(launched):
+        return False
+    # ``nomad system reconcile summaries`` lowers the count, too, but it leaves the runs as they are.
+    return {run.key for run in new_runs} - launched != old_keys

@@ -205,6 +205,28 @@ def test_failure_that_a_snapshot_restore_has_undone_is_forgotten(server):
     assert not server.read_job("backup").runs.is_failing
 
 
+def test_restore_is_noticed_although_a_new_run_has_raised_the_index_again(server):
+    server.put_periodic("backup")
+    snapshot = copy.deepcopy(server.jobs)
+    server.put_run("backup", LATER, Failed=1)
+    server.put_periodic("backup", launches=1)
+    server.read()
+    server.jobs = snapshot
+    server.put_run("backup", START, "running", Running=1)
+    server.put_periodic("backup", launches=1)
+    assert not server.read_job("backup").runs.is_failing
+
+
+def test_failure_outlasts_garbage_collection_and_a_recount(server):
+    run = server.put_run("backup", LATER, Failed=1)
+    server.put_periodic("backup", launches=1)
+    server.read()
+    server.purge(run)
+    server.read()
+    server.put_periodic("backup", launches=0)
+    assert server.read_job("backup").runs.is_failing
+
+
 def test_count_of_launches_that_was_reconciled_proves_no_missed_launch(server):
     server.put_periodic("backup")
     server.put_periodic("backup", launches=0)
