@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from nomad_sim.model.jobs import catalogue, periodic, scheduler, store, versions
-from nomad_sim.model.jobs.specs import Key, Spec
+from nomad_sim.model.jobs.specs import Spec
 from nomad_sim.model.jobs.state import Job
 from nomad_sim.model.jobs.store import JobStore
 from nomad_sim.model.timing import Timing
@@ -70,11 +70,10 @@ def _run_round(world: World, region: str) -> None:
     if nodes_index and not known.nodes_index:
         install(world, region, (*catalogue.STANDARD, catalogue.TRANSCODE.dispatch(world.now, 0)))
         known = world.jobs[region]
-    keys: Iterable[Key] = known.busy
+    jobs = [known.store.by_key[key] for key in sorted(known.busy)]
     if nodes_index != known.nodes_index:
-        keys = known.store.by_key
+        jobs = [scheduler.after_change_of_nodes(job) for _, job in sorted(known.store.by_key.items())]
         world.put_jobs(region, replace(known, nodes_index=nodes_index))
-    jobs = (known.store.by_key[key] for key in sorted(keys))
     write(world, region, (each for job in jobs for each in periodic.launch(known.store, job, world.now)))
 
 

@@ -31,6 +31,11 @@ def is_at_rest(job: Job) -> bool:
     return is_steady and not (job.is_deploying or job.awaits_replacement or job.spec.schedule)
 
 
+def after_change_of_nodes(job: Job) -> Job:
+    """Return the job after any node has changed. Then a system job tries again wherever it has failed."""
+    return replace(job, vacant_until={}) if job.spec.type == SYSTEM else job
+
+
 def _plan_replacements(job: Job, now: float) -> Job:
     """Note the later replacement of each allocation that has failed in an earlier round. That moves no count."""
 
@@ -159,7 +164,8 @@ def _place(job: Job, place: Place, nodes: Nodes, now: float, *, is_canary: bool 
         is_earlier_run = job.spec.type == BATCH and previous.version != job.version
         if previous.place != place or previous.next_id or is_canary or is_earlier_run:
             return previous
-        return replace(previous, next_id=id_, is_stopped=True)
+        # The failed allocation of a system job keeps its desired status.
+        return replace(previous, next_id=id_, is_stopped=previous.is_stopped or job.spec.type != SYSTEM)
 
     return replace(job, allocations=(*map(linked, job.allocations), new))
 

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any
 from urllib.parse import quote
 
@@ -15,8 +16,8 @@ from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, MONITORING, READ_JOB, A
 from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.faults import inject_job_fault
-from nomad_sim.model.jobs.catalogue import PAYMENTS, TOO_BIG, WEB
-from nomad_sim.model.jobs.specs import Behavior, Key
+from nomad_sim.model.jobs.catalogue import API, CART, PAYMENTS, TOO_BIG, WEB
+from nomad_sim.model.jobs.specs import Behavior, Key, Restart, TaskKind
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import pass_time
 from tests.support.job_server import RECORDING
@@ -236,6 +237,36 @@ def test_tasks_show_the_fault(api: NomadApi, fault: str, job: str, status: str, 
     newest = get(api, f'/v1/allocations?namespace=*&filter=JobID == "{job}"')[-1]
 
     assert (newest["ClientStatus"], tasks_of(newest)) == (status, tasks)
+
+
+def successions(allocations: Any) -> set[tuple[Any, Any]]:
+    """Return all pairs of events that follow each other in a task, each event without its time and its texts."""
+
+    def essence(event: Any) -> tuple[Any, ...]:
+        is_out_of_memory = event["Details"].get("oom_killed")
+        return event["Type"], event["FailsTask"], bool(event["RestartReason"]), event["Signal"], is_out_of_memory
+
+    tasks = [task for allocation in allocations for task in (allocation["TaskStates"] or {}).values()]
+    # The verdict about the health comes from a timer of its own, so it can follow any event.
+    histories = [[essence(event) for event in task["Events"] if event["Type"] != "Alloc Unhealthy"] for task in tasks]
+    return {pair for history in histories for pair in pairwise(history)}
+
+
+def test_events_follow_each_other_as_in_real_nomad(api: NomadApi) -> None:
+    real = json.loads(RECORDING.with_name("2.0.5-allocations.json").read_text(encoding="utf-8"))
+    jobs = api.cluster.jobs_of(SERVER)
+    jobs.change_behavior(
+        CART.with_groups(behavior=Behavior.EXITS, only_in_task=TaskKind.SIDECAR, restart=Restart.TWICE)
+    )
+    jobs.run(replace(API.with_groups(behavior=Behavior.WAITS_FOR_TEMPLATE), release=2))
+    for fault in ("leak-memory", "crash-all", "scale-to-zero"):
+        pass_time(api.cluster, 25.0)
+        inject_job_fault(api.cluster, fault)
+    pass_time(api.cluster, 10.0)
+    served = successions(get(api, "/v1/allocations?namespace=*"))
+
+    assert len(served) >= 12
+    assert served - successions(each for allocations in real.values() for each in allocations) == set()
 
 
 def test_task_keeps_ten_events_and_its_allocation_awaits_a_replacement(api: NomadApi) -> None:

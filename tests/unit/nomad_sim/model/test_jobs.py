@@ -126,6 +126,15 @@ def test_failed_allocation_is_replaced_later_and_fails_again(cluster: Cluster) -
     assert job(cluster, WEB).summary == {("app", "running"): 2, ("app", "failed"): 2}
 
 
+def test_system_job_tries_again_only_when_any_node_changes(cluster: Cluster) -> None:
+    inject(cluster, "fail-on-node", 40.0)
+    assert job(cluster, LOG_SHIPPER).summary["app", "failed"] == 1
+
+    cluster.set_eligibility("c1", eligible=False)
+    pass_time(cluster, 5.0)
+    assert [each.is_stopped for each in job(cluster, LOG_SHIPPER).allocations if each.status == "failed"] == [False] * 2
+
+
 def test_fault_of_one_allocation_needs_an_allocation(cluster: Cluster) -> None:
     cluster.jobs_of("c1").run(replace(WEB, is_stopped=True))
 
