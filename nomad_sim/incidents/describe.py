@@ -57,7 +57,8 @@ def describe_step(step: Step, role_map: RoleMap) -> Iterator[str]:
     for expectation in step.expectations:
         yield f"  expect {describe_expectation(expectation, role_map)}"
     for job in step.jobs:
-        yield f"  expect {job.key}: {job.state}"
+        cause = f", cause {job.cause}" if job.cause else ""
+        yield f"  expect {job.key}: {job.state}{cause}"
 
 
 def _role_name(role: Role, role_map: RoleMap) -> str:

@@ -78,13 +78,12 @@ def expected_observations(step: Step, role_map: RoleMap) -> Iterator[Observation
             yield Observation(agents, replace(sample, labels=labels), describe_sample(sample, role_map))
     for job in step.jobs:
         region = role_map[Role.LEADER].member.partition(".")[2]
-        labels = {
-            "nomad_region": region,
-            "nomad_namespace": job.key.namespace,
-            "nomad_job": job.key.id,
-            "state": job.state,
-        }
-        yield Observation((), SampleExpectation("nomad_job_state", 1, labels), f"{job.key}: {job.state}")
+        labels = {"nomad_region": region, "nomad_namespace": job.key.namespace, "nomad_job": job.key.id}
+        state = SampleExpectation("nomad_job_state", 1, {**labels, "state": job.state})
+        yield Observation((), state, f"{job.key}: {job.state}")
+        if job.cause:
+            cause = SampleExpectation("nomad_job_cause", 1, {**labels, "cause": job.cause})
+            yield Observation((), cause, f"{job.key}: cause {job.cause}")
 
 
 def parse_samples(page: str) -> Samples:

@@ -114,6 +114,8 @@ class JobExpectation:
     state: str
     after: float = 0.0
     """The seconds that Nomad itself needs."""
+    cause: str = ""
+    """The cause that the exporter is expected to name. Empty if the job is not broken."""
 
 
 @dataclass(frozen=True, slots=True)

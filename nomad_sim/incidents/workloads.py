@@ -13,6 +13,12 @@ DEPLOYMENT = 15.0
 PROGRESS_DEADLINE = 65.0
 """The time until a deployment without a healthy allocation has failed."""
 
+TWO_CRASHES = 10.0
+"""The time until a task that exits at each start has failed twice, which is a crash loop."""
+
+TWO_MEMORY_KILLS = 130.0
+"""The time until a task with a memory leak was killed twice."""
+
 _HEALTHY = (healthy(SERVERS), client_ready(Role.CLIENT))
 _PURGE = Step("The job is stopped and purged.", (Action("purge-jobs", (Role.LEADER,)),), _HEALTHY)
 
@@ -24,7 +30,7 @@ SERVICE_DOWN = Incident(
             "The allocations of payments fail, and are not replaced.",
             (Action("crash-all"),),
             _HEALTHY,
-            (JobExpectation(PAYMENTS.key, "given_up"),),
+            (JobExpectation(PAYMENTS.key, "given_up", cause="exited"),),
         ),
         Step(
             "A version that works is deployed.",
@@ -44,7 +50,7 @@ DEPLOYMENT_FAILS = Incident(
             "A version of api is deployed that never becomes healthy. Nomad's own telemetry counts it as running.",
             (Action("deploy-unhealthy"),),
             _HEALTHY,
-            (JobExpectation(API.key, "deployment_failed", PROGRESS_DEADLINE),),
+            (JobExpectation(API.key, "deployment_failed", PROGRESS_DEADLINE, "unhealthy"),),
         ),
         Step(
             "The previous version is deployed again.",
@@ -64,7 +70,7 @@ JOB_DOES_NOT_FIT = Incident(
             "A job is submitted and stays queued.",
             (Action("run-big-job", (Role.LEADER,)),),
             _HEALTHY,
-            (JobExpectation(TOO_BIG.key, "unplaceable"),),
+            (JobExpectation(TOO_BIG.key, "unplaceable", cause="no_cpu"),),
         ),
         _PURGE,
     ),
@@ -77,29 +83,29 @@ TASK_CRASHES = Incident(
     "other task.",
     (
         Step(
-            "A job is submitted, and its tasks crash. Only Nomad's own telemetry counts the restarts (--prometheus).",
+            "A job is submitted, and its tasks crash. The job is crash-looping even in the moments in which they run.",
             (Action("run-crashing-job", (Role.LEADER,)),),
             _HEALTHY,
-            (JobExpectation(CRASHES.key, "deployment_failed", PROGRESS_DEADLINE),),
+            (JobExpectation(CRASHES.key, "crash_looping", TWO_CRASHES, "exited"),),
         ),
         _PURGE,
     ),
-    alerts=("NomadTaskRestarting", "NomadAllocationsFailing"),
+    alerts=("NomadJobDown", "NomadTaskRestarting", "NomadAllocationsFailing"),
 )
 
 TASK_OUT_OF_MEMORY = Incident(
     "task-out-of-memory",
-    "A task has a memory leak: it is killed and restarted once a minute, and its job counts as running.",
+    "A task has a memory leak: it is killed and restarted once a minute, and Nomad counts it as healthy.",
     (
         Step(
-            "A job with a memory leak is submitted. Only Nomad's own telemetry counts the kills (--prometheus).",
+            "A job with a memory leak is submitted. The second kill shows that it is a crash loop.",
             (Action("run-leaking-job", (Role.LEADER,)),),
             _HEALTHY,
-            (JobExpectation(LEAKS.key, "running", DEPLOYMENT),),
+            (JobExpectation(LEAKS.key, "crash_looping", TWO_MEMORY_KILLS, "out_of_memory"),),
         ),
         _PURGE,
     ),
-    alerts=("NomadTaskOutOfMemory",),
+    alerts=("NomadJobDown", "NomadTaskOutOfMemory"),
 )
 
 _RESTARTED = (healthy(SERVERS), client_ready(Role.CLIENT, after=HEARTBEAT))

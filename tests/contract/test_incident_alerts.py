@@ -61,8 +61,8 @@ COURSES = {
     "second-cluster": Course(7, 7),
     "deployment-fails": Course(4, 7),
     "job-does-not-fit": Course(17, 7),
-    "task-crashes": Course(12, 65, ("NomadDeploymentFailed", "NomadJobDown")),
-    "task-out-of-memory": Course(2, 70),
+    "task-crashes": Course(12, 65, ("NomadDeploymentFailed",)),
+    "task-out-of-memory": Course(5, 70, ("NomadTaskRestarting",)),
     "telemetry-filtered": Course(20, 2),
 }
 
@@ -159,22 +159,33 @@ NOTIFICATIONS: Mapping[str, tuple[str, str | None, str | None]] = {
     "service-down": ("NomadJobDown", "payments", "shop"),
     "deployment-fails": ("NomadDeploymentFailed", "api", "web"),
     "job-does-not-fit": ("NomadJobDown", "too-big", None),
-    "task-out-of-memory": ("NomadTaskOutOfMemory", "leaks", None),
+    "task-crashes": ("NomadJobDown", "crashes", None),
 }
 """For some incidents, the name, the job and the team of the only alert that Alertmanager does not inhibit."""
 
 
-@pytest.mark.parametrize("name", [name for name in NOTIFICATIONS if name in share(COURSES)])
-def test_incident_is_one_notification(timeline_of, tmp_path, name):
-    firing = timeline_of(name)[COURSES[name].fire_within]
-    with running_alertmanager(tmp_path) as alertmanager:
+def assert_notified(firing, expected, folder):
+    """Check which of the firing alerts Alertmanager does not inhibit."""
+    with running_alertmanager(folder) as alertmanager:
         alertmanager.send(firing)
 
         def sent():
-            active = alertmanager.active()
+            active = sorted(alertmanager.active(), key=lambda alert: alert["alertname"])
             return [(alert["alertname"], alert.get("nomad_job"), alert.get("meta_team")) for alert in active]
 
-        eventually_equal(sent, [NOTIFICATIONS[name]])
+        eventually_equal(sent, expected)
+
+
+@pytest.mark.parametrize("name", [name for name in NOTIFICATIONS if name in share(COURSES)])
+def test_incident_is_one_notification(timeline_of, tmp_path, name):
+    assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
+
+
+def test_lack_of_memory_is_notified_beside_the_outage(timeline_of, tmp_path):
+    name = "task-out-of-memory"
+    expected = [("NomadJobDown", "leaks", None), ("NomadTaskOutOfMemory", "leaks", None)]
+
+    assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
 
 
 def own_rules(expressions: Mapping[str, str]) -> str:

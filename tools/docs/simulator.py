@@ -57,7 +57,7 @@ def _expected_reasons(incident: Incident) -> str:
         for question in Question
     }
     shown = [f"{question}: {', '.join(reasons)}" for question, reasons in by_question.items() if reasons]
-    states = [f"`{job.state}`" for step in incident.steps for job in step.jobs if job.state != "running"]
+    states = [f"`{job.state}` (`{job.cause}`)" for step in incident.steps for job in step.jobs if job.cause]
     if states:
         shown.append(f"jobs: {', '.join(states)}")
     return "; ".join(shown) or "none, only metrics"

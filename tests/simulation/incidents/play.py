@@ -7,6 +7,7 @@ from pathlib import Path
 
 from nomad_sim.incidents.requirements import fit_options
 from nomad_sim.incidents.scenario import Expectation, Incident, Role, Step
+from nomad_sim.model.jobs.specs import Key
 from nomad_sim.options import Options
 from nomad_sim.run import INCIDENT_DELAY
 from tests.simulation.incidents.demo import SimulatedDemo
@@ -14,7 +15,7 @@ from tests.simulation.incidents.safety import Safety
 from tests.simulation.limits import OBSERVATION_INTERVAL
 from tests.support.advice import assert_not_opposite, compare_page_with_probes
 from tests.support.incident_checks import Findings, Names, compare_with_check, observe, unmet_parts
-from tests.support.scraping import QUESTIONS
+from tests.support.scraping import QUESTIONS, Page
 
 FIRST_SECONDS = 3.0
 """The start of a step, in which the exporter has heard of a fault from some agents, but not yet from all."""
@@ -66,7 +67,7 @@ class _Play:
         """Observe the exporter until the step is over, and until the deadlines of all its expectations have passed.
 
         A transient expectation must be met at least once by its deadline. Any other expectation must be met at its
-        deadline, and at every observation after that. Jobs must have their expected states at the end.
+        deadline, and at every observation after that. Jobs must have their expected states and causes at the end.
         """
         duration = max(step.duration, *map(self._deadline, step.expectations))
         awaited = list(step.expectations)
@@ -84,11 +85,9 @@ class _Play:
                 if expectation.transient and not unmet:
                     awaited.remove(expectation)
         for job in step.jobs:
-            states = seen.page.samples["nomad_job_state"]
-            found = [
-                labels["state"] for labels, _ in states if (labels["nomad_namespace"], labels["nomad_job"]) == job.key
-            ]
-            assert found == [job.state], f"{job.key} must be {job.state} (got {found})"
+            found = [*_about_job(seen.page, job.key, "state"), *_about_job(seen.page, job.key, "cause")]
+            expected = [job.state, job.cause] if job.cause else [job.state]
+            assert found == expected, f"{job.key} must be {expected} (got {found})"
         # By now the exporter has had the time to notice every fault, even one that its metrics do not show.
         self._safety.try_stops(seen)
 
@@ -101,3 +100,9 @@ class _Play:
     def _deadline(self, expectation: Expectation) -> float:
         """Return the seconds from the faults of a step until an expectation must be met."""
         return expectation.after + expectation.within_polls * self._demo.options.interval
+
+
+def _about_job(page: Page, key: Key, label: str) -> list[str]:
+    """Return the values of a label in the series of a job, from the metric that is named after the label."""
+    series = (labels for labels, _ in page.samples.get(f"nomad_job_{label}", ()))
+    return [labels[label] for labels in series if (labels["nomad_namespace"], labels["nomad_job"]) == key]

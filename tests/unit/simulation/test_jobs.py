@@ -59,7 +59,13 @@ SITUATIONS = {
             "shop/cart": "scaled_to_zero",
             "default/api": "unhealthy",
         },
-        {"default/log-shipper": "missing_on_node", "default/api": "deployment_failed"},
+        {"default/web": "crash_looping", "default/log-shipper": "missing_on_node", "default/api": "deployment_failed"},
+    ),
+    "tasks fail while their allocations run": Situation(
+        ("crash-sidecar", "hang-prestart", "dispatch-failing"),
+        100.0,
+        {"default/api": "unhealthy", "default/transcode": "failed"},
+        {"shop/cart": "crash_looping", "default/api": "deployment_failed"},
     ),
     "changes are undone": Situation(
         ("stop", "deploy-and-revert", "disable-schedule", "fail-batch"),
@@ -261,11 +267,13 @@ def test_jobs_are_read_from_another_server_after_the_loss_of_the_first(world: Cl
 def test_nothing_shows_a_specification_or_a_token(world: ClusterWithJobs, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     exporter = world.start_exporter(jobs_token=JOB_READER, jobs_meta=["team"])
-    world.inject("crash-all", "fail-runs", "deploy-too-big")
+    world.inject("crash-all", "fail-runs", "deploy-too-big", "miss-variable")
     world.pass_time(90.0)
-    targets = ("/", "/metrics", "/health/jobs", "/health/jobs?job=backup&namespace=default")
+    targets = ("/", "/metrics", "/health/jobs", "/health/jobs?job=backup&namespace=default", "/health/jobs?job=cart")
     shown = "".join((caplog.text, *(exporter.get(target)[1] for target in targets)))
 
     # Only the specification has the schedule, so the exporter has received the secret.
     assert exporter.metrics().values("nomad_job_periodic_enabled", nomad_job="backup") == [1]
+    # The event of the waiting template has the secret, too.
+    assert exporter.metrics().values("nomad_job_cause", nomad_job="cart", cause="template_waiting") == [1]
     assert [text for text in (SECRET, "git.example.com", "/usr/local/bin/app", JOB_READER) if text in shown] == []
