@@ -27,7 +27,7 @@ def _run(spec: Spec) -> Change:
     return lambda operator: operator.run(spec)
 
 
-def _behave(key: Key, behavior: Behavior, **changes: Any) -> Change:
+def behave(key: Key, behavior: Behavior, **changes: Any) -> Change:
     """Return a change of what the tasks of a job do, and of other fields of its groups, without a new version."""
 
     def apply(operator: JobOperator) -> None:
@@ -54,7 +54,9 @@ def _miss_launches(operator: JobOperator) -> None:
     operator.change_behavior(operator.job(BACKUP.key).spec.with_schedule(is_ignored=True))
 
 
-def _deploy(spec: Spec) -> Change:
+def deploy(spec: Spec) -> Change:
+    """Return the deployment of a new release with this specification."""
+
     def apply(operator: JobOperator) -> None:
         # The version of the job counts all earlier releases, so this release is a new one.
         operator.run(replace(spec, release=operator.job(spec.key).version + 2))
@@ -73,44 +75,44 @@ JOB_FAULTS: Mapping[str, JobFault] = {
         _break_one_allocation(WEB.key), "let one of the three allocations of web fail again and again"
     ),
     "crash-all": JobFault(
-        _behave(PAYMENTS.key, Behavior.EXITS),
+        behave(PAYMENTS.key, Behavior.EXITS),
         "let all allocations of payments fail, so that Nomad gives up",
     ),
     "crash-loop": JobFault(
-        _behave(WEB.key, Behavior.EXITS, restart=Restart.TWICE),
+        behave(WEB.key, Behavior.EXITS, restart=Restart.TWICE),
         "let the tasks of web crash at each start, so that Nomad restarts them twice and then replaces them",
     ),
     "leak-memory": JobFault(
-        _behave(WEB.key, Behavior.LEAKS, restart=Restart.FOR_EVER),
+        behave(WEB.key, Behavior.LEAKS, restart=Restart.FOR_EVER),
         "let the tasks of web run out of memory once a minute",
     ),
     "crash-sidecar": JobFault(
-        _behave(CART.key, Behavior.EXITS, only_in_task=TaskKind.SIDECAR, restart=Restart.FOR_EVER),
+        behave(CART.key, Behavior.EXITS, only_in_task=TaskKind.SIDECAR, restart=Restart.FOR_EVER),
         "let the sidecars of cart crash at each start, while their allocations count as running",
     ),
     "scale-to-zero": JobFault(_run(CART.with_groups(count=0)), "scale cart to 0"),
     "stop": JobFault(_run(replace(CART, is_stopped=True)), "stop cart"),
     "purge": JobFault(lambda operator: operator.purge(CART.key), "stop and purge cart"),
-    "deploy": JobFault(_deploy(API), "deploy a version of api that works"),
-    "deploy-unhealthy": JobFault(_deploy(_UNHEALTHY_API), "deploy a version of api that fails its health check"),
+    "deploy": JobFault(deploy(API), "deploy a version of api that works"),
+    "deploy-unhealthy": JobFault(deploy(_UNHEALTHY_API), "deploy a version of api that fails its health check"),
     "deploy-and-revert": JobFault(
-        _deploy(replace(_UNHEALTHY_API, has_auto_revert=True)),
+        deploy(replace(_UNHEALTHY_API, has_auto_revert=True)),
         "deploy a version of api that fails its health check, and is rolled back",
     ),
     "deploy-too-big": JobFault(
-        _deploy(API.with_groups(is_too_big=True)), "deploy a version of api that fits on no client, and gets stuck"
+        deploy(API.with_groups(is_too_big=True)), "deploy a version of api that fits on no client, and gets stuck"
     ),
-    "hang-prestart": JobFault(_deploy(_API_WITH_HANGING_PRESTART), "deploy a version of api whose prestart task hangs"),
+    "hang-prestart": JobFault(deploy(_API_WITH_HANGING_PRESTART), "deploy a version of api whose prestart task hangs"),
     "miss-variable": JobFault(
-        _deploy(_CART_WITHOUT_VARIABLE), "deploy a version of cart whose template waits for a variable"
+        deploy(_CART_WITHOUT_VARIABLE), "deploy a version of cart whose template waits for a variable"
     ),
     "deploy-canary": JobFault(
-        _deploy(replace(API, has_canary=True)), "deploy a canary of api, which waits for its promotion"
+        deploy(replace(API, has_canary=True)), "deploy a canary of api, which waits for its promotion"
     ),
     "promote": JobFault(lambda operator: operator.promote(API.key), "promote the canary of api"),
-    "fail-runs": JobFault(_behave(BACKUP.key, Behavior.EXITS), "let the runs of backup fail"),
+    "fail-runs": JobFault(behave(BACKUP.key, Behavior.EXITS), "let the runs of backup fail"),
     "hang-run": JobFault(
-        _behave(BACKUP.key, Behavior.HANGS), "let the next run of backup hang and block all later runs"
+        behave(BACKUP.key, Behavior.HANGS), "let the next run of backup hang and block all later runs"
     ),
     "miss-launches": JobFault(_miss_launches, "let the leader miss the launches of backup"),
     "disable-schedule": JobFault(_run(BACKUP.with_schedule(is_enabled=False)), "disable the schedule of backup"),

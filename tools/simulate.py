@@ -2,6 +2,7 @@
 
 ``python -m tools.simulate --minutes 60 --seed 1000`` plays the histories from number 1000 on, and prints a summary.
 ``python -m tools.simulate --replay 1234`` shrinks one history, and prints its steps with the exporter's log.
+With ``--jobs``, the histories are those about jobs.
 """
 
 from __future__ import annotations
@@ -12,13 +13,28 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
+from tests.simulation.agreement.generate import generate as generate_about_jobs
+from tests.simulation.agreement.play import JobsPlay
 from tests.simulation.generate import generate
 from tests.simulation.history import History
-from tests.simulation.play import Play, play
+from tests.simulation.play import Play
 from tests.simulation.shrink import shrink
 
 _EXPORTER_LOG = logging.getLogger("nomad_exporter")
+
+
+class Kind(NamedTuple):
+    """A kind of histories: how they are generated and played, and the argument of make that selects them."""
+
+    generate: Callable[[int], History]
+    play: type[Play | JobsPlay]
+    argument: str
+
+
+ABOUT_AGENTS = Kind(generate, Play, "")
+ABOUT_JOBS = Kind(generate_about_jobs, JobsPlay, " ARGS=--jobs")
 
 
 class _Narrator(logging.Handler):
@@ -34,13 +50,13 @@ class _Narrator(logging.Handler):
         self._report(f"  {record.getMessage()} {text}")
 
 
-def narrate(history: History) -> None:
+def narrate(history: History, kind: Kind = ABOUT_AGENTS) -> None:
     """Play a history, and print its steps, the exporter's log and the outcome, each with its simulated time."""
 
     def report(line: str) -> None:
         print(f"{run.seconds:6.1f}s {line}")
 
-    run = Play(history, report)
+    run = kind.play(history, report)
     narrator = _Narrator(report)
     level = _EXPORTER_LOG.level
     _EXPORTER_LOG.addHandler(narrator)
@@ -55,20 +71,20 @@ def narrate(history: History) -> None:
         traceback.print_exception(violation.__cause__)
 
 
-def shrunk(history: History) -> History:
+def shrunk(history: History, kind: Kind) -> History:
     """Return the shortest version of a history that breaks the same invariant; the history itself if it passes."""
-    violation = play(history).violation
+    violation = kind.play(history).run().violation
     if violation is None:
         return history
 
     def fails(candidate: History) -> bool:
-        other = play(candidate).violation
+        other = kind.play(candidate).run().violation
         return other is not None and other.invariant == violation.invariant
 
     return shrink(history, fails)
 
 
-def search(first: int, minutes: float, max_failures: int) -> int:
+def search(first: int, minutes: float, max_failures: int, kind: Kind = ABOUT_AGENTS) -> int:
     """Play the histories from the number ``first`` on, print each failure and a summary, and return the failures."""
     began = time.monotonic()
     number = first
@@ -76,14 +92,15 @@ def search(first: int, minutes: float, max_failures: int) -> int:
     failures = 0
     recoveries = 0
     while time.monotonic() - began < minutes * 60 and failures < max_failures:
-        outcome = play(generate(number))
+        outcome = kind.play(kind.generate(number)).run()
         seconds += outcome.seconds
         recoveries += outcome.has_recovered
         if outcome.violation:
             failures += 1
             print(f"History {number} fails after {time.monotonic() - began:.0f}s of search. Shrinking it.", flush=True)
-            history = shrunk(generate(number))
-            print(play(history).violation, history, f"Details: make simulate REPLAY={number}\n", sep="\n", flush=True)
+            history = shrunk(kind.generate(number), kind)
+            details = f"Details: make simulate REPLAY={number}{kind.argument}\n"
+            print(kind.play(history).run().violation, history, details, sep="\n", flush=True)
         number += 1
     print(
         f"{number - first} histories ({first} to {number - 1}), {seconds / 3600:.1f} simulated hours, "
@@ -99,13 +116,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()), help="first history (default: by the clock)")
     parser.add_argument("--max-failures", type=int, default=1, help="failures that end the search (default: 1)")
     parser.add_argument("--replay", type=int, metavar="NUMBER", help="history to shrink and to print in detail")
+    parser.add_argument("--jobs", action="store_true", help="play histories about jobs instead of agents")
     options = parser.parse_args(arguments)
+    kind = ABOUT_JOBS if options.jobs else ABOUT_AGENTS
     _EXPORTER_LOG.addHandler(logging.NullHandler())
     if options.replay is None:
-        return 1 if search(options.seed, options.minutes, options.max_failures) else 0
-    history = shrunk(generate(options.replay))
+        return 1 if search(options.seed, options.minutes, options.max_failures, kind) else 0
+    history = shrunk(kind.generate(options.replay), kind)
     print(history)
-    narrate(history)
+    narrate(history, kind)
     return 0
 
 

@@ -1,0 +1,1 @@
+"""Histories about jobs, in which a running exporter and ``check jobs`` must agree within two reads."""
