@@ -79,16 +79,12 @@ def judge_service(job: Job, now: float) -> JobVerdict:
     starts = failed_starts(job, now)
     case = _Case(job, measure_shortage(job, loops, starts), loops, starts, now)
     diagnosis = _diagnose(case)
-    about_version = mention_new_version(job, diagnosis.trouble)
-    # Nomad also opens a deployment to replace an evicted allocation. That deployment is not to blame.
-    is_evicted = diagnosis.state is JobState.UNPLACEABLE and diagnosis.trouble and diagnosis.trouble.cause in EVICTIONS
-    if job.deployment and not (is_evicted and job.deployment.status is DeploymentStatus.RUNNING):
-        about_version = describe_deployment(job.deployment, is_stuck=is_stuck(job.deployment, now))
+    explanation = join_fragments(diagnosis.explanation, _mention_version(case, diagnosis))
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
     condition = case.shortage.condition
     verdict = build_verdict(
         job.key,
-        diagnosis._replace(explanation=join_fragments(diagnosis.explanation, about_version)),
+        diagnosis._replace(explanation=explanation),
         case.shortage.finding,
         condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
@@ -279,6 +275,19 @@ def _is_rolling_update(case: _Case) -> bool:
     if deployment.status is DeploymentStatus.ROLLED_BACK:
         return case.shortage.is_being_replaced and case.now < progress_expected_by(deployment)
     return deployment.status is DeploymentStatus.RUNNING
+
+
+def _mention_version(case: _Case, diagnosis: Diagnosis) -> str:
+    """Describe the deployment of the job, or else a new version that came shortly before the fault."""
+    deployment = case.job.deployment
+    trouble = diagnosis.trouble
+    if deployment is None:
+        return mention_new_version(case.job, trouble)
+    # Nomad also opens a deployment to replace an evicted allocation. That deployment is not to blame.
+    is_evicted = diagnosis.state is JobState.UNPLACEABLE and trouble is not None and trouble.cause in EVICTIONS
+    if is_evicted and deployment.status is DeploymentStatus.RUNNING:
+        return ""
+    return describe_deployment(deployment, is_stuck=is_stuck(deployment, case.now))
 
 
 def _mention_starting(shortage: Shortage) -> str:
