@@ -154,6 +154,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "A task or a sidecar has failed at least twice, and has not run well since. The state also lasts through the "
         "moments in which the task runs.",
         "Read the events of the allocation, and the log of the task that fails.",
+        "If a new version is to blame, revert the job.",
     ),
     JobState.NOT_STARTING: StateRow(
         _BY_COUNTS,
