@@ -53,4 +53,4 @@ class JobsServer(Server):
         with self._lock:
             while self._api.changes < due:
                 self._api.change()
-            return self._api.body(target), self._api.index
+            return self._api.body(target), self._api.index(target)
