@@ -11,7 +11,7 @@ from nomad_exporter.jobs.read.endpoints.evaluations import PlacementReasons, pla
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.restless import Restless, read_restless
 from nomad_exporter.jobs.read.model import JobKind
-from nomad_exporter.jobs.read.run_lists import RunLists
+from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.nomad.failures import Failure
 
@@ -99,11 +99,13 @@ def _read_restless(session: JobSession, namespaces: frozenset[str], previous: Re
 
 def _read_placement_reasons(session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists) -> PlacementReasons:
     """Return the reasons, or none after a failure. The counts alone still show that allocations are queued."""
-    is_anything_queued = False
+    is_anything_queued = any(job.is_queued for job in jobs)
     samples = []
     for job in jobs:
+        if job.kind not in KINDS_WITH_RUNS:
+            continue
         queued_runs = [run.id for run in run_lists.of(job) if run.is_queued]
-        is_anything_queued = is_anything_queued or job.is_queued or bool(queued_runs)
+        is_anything_queued = is_anything_queued or bool(queued_runs)
         if job.kind is JobKind.PARAMETERIZED:
             samples += queued_runs[:1]
     if not is_anything_queued:

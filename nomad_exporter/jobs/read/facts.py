@@ -39,7 +39,10 @@ class Topic(Generic[T]):
     revision: Callable[[ListedJob], Hashable]
     """Returns what changes when the fact changes, such as a Raft index. It may fall, as after a snapshot restore."""
     is_unsettled: Callable[[ListedJob, T, float], bool] = _never
-    """Returns whether a value may change without a new revision, given the seconds since its first read."""
+    """Returns whether a value may change without a new revision, given the seconds since its first read.
+
+    Once the answer is no, it stands until the value is read again.
+    """
     refreshes: int = 0
     """How many of the oldest facts each read requests again, in case they have changed without a new revision."""
     keeps_outdated: bool = False
@@ -54,6 +57,8 @@ class Fact(Struct, Generic[T], frozen=True, gc=False):
     """None if the request has failed."""
     first_read: Instant
     last_read: Instant
+    is_settled: bool = False
+    """Whether the value was already settled at its last read. That spares a look at each job in each read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,10 +136,10 @@ def refresh_facts(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob
             continue
         if fact.value is None:
             failed.append(job)
-        elif topic.is_unsettled(job, fact.value, session.began.since(fact.first_read)):
-            unsettled.append(job)
-        else:
+        elif fact.is_settled or not topic.is_unsettled(job, fact.value, session.began.since(fact.first_read)):
             settled.append(job)
+        else:
+            unsettled.append(job)
     oldest = heapq.nsmallest(topic.refreshes, settled, key=last_read)
     oldest_unsettled = heapq.nsmallest(MAX_UNSETTLED, unsettled, key=last_read)
     # A request that has failed comes last, because it may hang again and use up the time of this read.
@@ -161,7 +166,7 @@ def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], kn
             denied.add(job.key.namespace)
             continue
         old = facts.get(job.key)
-        new = _after_request(old, topic.revision(job), outcome, session.began)
+        new = _after_request(topic, job, old, outcome, session.began)
         facts[job.key] = new
         has_changed = has_changed or old is None or old.value != new.value
     allowed = facts
@@ -172,9 +177,11 @@ def _request(session: JobSession, topic: Topic[T], jobs: Sequence[ListedJob], kn
     return Facts(allowed, frozenset(denied), has_changed, frozenset(requested), outdated)
 
 
-def _after_request(old: Fact[T] | None, revision: Hashable, outcome: T | Failure, now: Instant) -> Fact[T]:
+def _after_request(topic: Topic[T], job: ListedJob, old: Fact[T] | None, outcome: T | Failure, now: Instant) -> Fact[T]:
     """Return the fact after a request. A failure keeps the ``old`` value, which is about the same revision."""
+    revision = topic.revision(job)
     first_read = old.first_read if old else now
     if isinstance(outcome, Failure):
         return Fact(revision, old.value if old else None, first_read, now)
-    return Fact(revision, outcome, first_read, now)
+    is_settled = not topic.is_unsettled(job, outcome, now.since(first_read))
+    return Fact(revision, outcome, first_read, now, is_settled)

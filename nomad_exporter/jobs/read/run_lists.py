@@ -11,6 +11,8 @@ from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.session import JobSession
 
+KINDS_WITH_RUNS = (JobKind.PERIODIC, JobKind.PARAMETERIZED)
+
 
 @dataclass(frozen=True, slots=True)
 class RunLists:
@@ -73,17 +75,17 @@ def read_run_lists(
         is_unsettled=lambda _job, page, _seconds: not page.is_usable,
         keeps_outdated=True,
     )
-    with_active = list(filter(_has_active_dispatched_runs, jobs))
+    with_runs = list(filter(_has_dispatched_runs, jobs))
+    with_active = list(filter(_has_active_dispatched_runs, with_runs))
     active = read_missing_facts(session, active_topic, with_active, before.active)
     active = refresh_facts(session, active_topic, with_active, active)
-    with_runs = list(filter(_has_dispatched_runs, jobs))
     ended = read_missing_facts(session, ended_topic, with_runs, before.ended)
     ended = refresh_facts(session, ended_topic, with_runs, ended)
     return RunLists(job_list, active, ended)
 
 
 def _has_dispatched_runs(job: ListedJob) -> bool:
-    return job.kind is JobKind.PARAMETERIZED and not job.is_stopped and job.launches > 0
+    return job.launches > 0 and job.kind is JobKind.PARAMETERIZED and not job.is_stopped
 
 
 def _has_active_dispatched_runs(job: ListedJob) -> bool:

@@ -15,7 +15,7 @@ from nomad_exporter.jobs.read.evidence import needs_lifecycles
 from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
-from nomad_exporter.jobs.read.run_lists import RunLists
+from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.jobs.read.session import JobSession
 
 SCALE_REFRESHES = 19
@@ -32,6 +32,8 @@ PLANNING_SECONDS = 60.0
 
 EXAMINED_SUCCESSES = 2
 """The allocations of so many of a job's newest completed runs are read. The summary of a run cannot prove a success."""
+
+_COUNTED_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,7 +90,7 @@ def read_job_facts(
     session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, details: Details, previous: JobFacts
 ) -> JobFacts:
     """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow."""
-    counted = [job for job in jobs if job.kind in (JobKind.SERVICE, JobKind.SYSTEM)]
+    counted = [job for job in jobs if job.kind in _COUNTED_KINDS]
     scales = read_missing_facts(session, _SCALES, counted, previous.scales)
 
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
@@ -115,7 +117,7 @@ def read_job_facts(
 
 def to_examine(job: ListedJob, run_lists: RunLists, details: Details, scale: Scale | None) -> Iterator[ListedJob]:
     """Yield the job itself, or those of its runs, of which the allocations are needed for a verdict."""
-    if job.kind in (JobKind.PERIODIC, JobKind.PARAMETERIZED):
+    if job.kind in KINDS_WITH_RUNS:
         for runs in run_lists.series_of(job):
             yield from _runs_to_examine(runs, details)
     elif job.kind is JobKind.BATCH:
@@ -127,9 +129,10 @@ def to_examine(job: ListedJob, run_lists: RunLists, details: Details, scale: Sca
 
 def _shows_trouble(job: ListedJob, details: Details) -> bool:
     """Return whether an allocation does not run or has ever failed. Only the allocations show if that is over."""
-    if job.key in details.restless.marks or job.has_failures:
-        return True
-    return any(summary.starting > 0 or summary.queued > 0 or summary.unknown > 0 for summary in job.summaries.values())
+    for summary in job.summaries.values():
+        if summary.starting > 0 or summary.queued > 0 or summary.unknown > 0 or summary.failed > 0 or summary.lost > 0:
+            return True
+    return job.key in details.restless.marks
 
 
 def _runs_to_examine(runs: Sequence[ListedJob], details: Details) -> Iterator[ListedJob]:
