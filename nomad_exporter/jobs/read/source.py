@@ -31,7 +31,7 @@ from nomad_exporter.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
 from nomad_exporter.jobs.read.options import JobOptions
-from nomad_exporter.jobs.read.run_lists import read_run_lists
+from nomad_exporter.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -124,8 +124,20 @@ def _read_rest(
     details = read_details(session, selected, run_lists, before.details if before else Details())
     if isinstance(details, Failure):
         return details
-    facts = read_job_facts(session, selected, run_lists, details, before.facts if before else JobFacts())
+    is_at_rest = before is not None and _is_at_rest(run_lists, details, before)
+    earlier_facts = before.facts if before else JobFacts()
+    facts = read_job_facts(session, selected, run_lists, details, earlier_facts, is_at_rest=is_at_rest)
     return Answers(job_list, run_lists, details, facts, options.eligible_nodes, options.nodes_index)
+
+
+def _is_at_rest(run_lists: RunLists, details: Details, before: Answers) -> bool:
+    """Return whether the lists that show which jobs need their allocations read are those of the previous read."""
+    return (
+        run_lists.job_list is before.job_list
+        and not run_lists.has_changed
+        and details.deployments is before.details.deployments
+        and details.restless.marks == before.details.restless.marks
+    )
 
 
 def _denied_capabilities(answers: Answers) -> dict[str, frozenset[Capability]]:

@@ -43,6 +43,8 @@ class JobFacts:
     scales: Facts[Scale] = NO_FACTS
     allocations: Facts[Allocations] = NO_FACTS
     specifications: Facts[Specification] = NO_FACTS
+    examined: Sequence[ListedJob] = ()
+    """The jobs and runs whose allocations were needed."""
 
     @property
     def has_changed(self) -> bool:
@@ -87,14 +89,26 @@ _SPECIFICATIONS: Topic[Specification] = Topic(request=specification_request, rev
 
 
 def read_job_facts(
-    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, details: Details, previous: JobFacts
+    session: JobSession,
+    jobs: Sequence[ListedJob],
+    run_lists: RunLists,
+    details: Details,
+    previous: JobFacts,
+    *,
+    is_at_rest: bool,
 ) -> JobFacts:
-    """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow."""
+    """Return the facts that these ``jobs`` of the list need, as far as the session and the token allow.
+
+    ``is_at_rest`` says that the jobs, their runs and the details are those of the previous read.
+    """
     counted = [job for job in jobs if job.kind in _COUNTED_KINDS]
     scales = read_missing_facts(session, _SCALES, counted, previous.scales)
 
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
-    examined = [each for job in detailed for each in to_examine(job, run_lists, details, scales.of(job))]
+    examined = previous.examined
+    # A refresh can have changed the previous counts after that read had chosen its jobs.
+    if not is_at_rest or scales.has_changed or previous.scales.has_changed:
+        examined = [each for job in detailed for each in to_examine(job, run_lists, details, scales.of(job))]
     allocations_topic: Topic[Allocations] = Topic(
         request=allocations_request,
         revision=partial(_allocations_revision, details, scales),
@@ -112,6 +126,7 @@ def read_job_facts(
         scales=refresh_facts(session, _SCALES, counted, scales),
         allocations=refresh_facts(session, allocations_topic, examined, allocations),
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
+        examined=examined,
     )
 
 
