@@ -56,8 +56,20 @@ def _any_change(job: ListedJob) -> Hashable:
     return job.spec_index, job.summary_index
 
 
-def _is_scale_unsettled(job: ListedJob, scale: Scale, seconds: float) -> bool:
-    if scale.is_purged or (seconds < HEALTH_SECONDS and scale.is_health_undecided):
+def _is_restarting(details: Details, job: ListedJob) -> bool:
+    return job.key in details.restless.marks and any(summary.starting > 0 for summary in job.summaries.values())
+
+
+def _scale_revision(details: Details, job: ListedJob) -> Hashable:
+    # A crash loop moves the summary before each read. If its counts came first each time, a slow server would leave no
+    # time for the allocations, which show the loop. So these counts are only unsettled, and are read last.
+    if _is_restarting(details, job):
+        return job.spec_index
+    return _any_change(job)
+
+
+def _is_scale_unsettled(details: Details, job: ListedJob, scale: Scale, seconds: float) -> bool:
+    if scale.is_purged or _is_restarting(details, job) or (seconds < HEALTH_SECONDS and scale.is_health_undecided):
         return True
     # The difference may be canaries. Their promotion moves no index.
     counted = sum(group.running for group in scale.groups.values())
@@ -82,9 +94,6 @@ def _allocations_revision(details: Details, scales: Facts[Scale], job: ListedJob
     return _any_change(job), details.restless.marks.get(job.key), counts
 
 
-_SCALES: Topic[Scale] = Topic(
-    request=scale_request, revision=_any_change, is_unsettled=_is_scale_unsettled, refreshes=SCALE_REFRESHES
-)
 _SPECIFICATIONS: Topic[Specification] = Topic(request=specification_request, revision=lambda job: job.spec_index)
 
 
@@ -102,7 +111,13 @@ def read_job_facts(
     ``is_at_rest`` says that the jobs, their runs and the details are those of the previous read.
     """
     counted = [job for job in jobs if job.kind in _COUNTED_KINDS]
-    scales = read_missing_facts(session, _SCALES, counted, previous.scales)
+    scales_topic: Topic[Scale] = Topic(
+        request=scale_request,
+        revision=partial(_scale_revision, details),
+        is_unsettled=partial(_is_scale_unsettled, details),
+        refreshes=SCALE_REFRESHES,
+    )
+    scales = read_missing_facts(session, scales_topic, counted, previous.scales)
 
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
     examined = previous.examined
@@ -123,7 +138,7 @@ def read_job_facts(
 
     # Refreshes come last, so that no job stays unread in a busy region.
     return JobFacts(
-        scales=refresh_facts(session, _SCALES, counted, scales),
+        scales=refresh_facts(session, scales_topic, counted, scales),
         allocations=refresh_facts(session, allocations_topic, examined, allocations),
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
         examined=examined,
