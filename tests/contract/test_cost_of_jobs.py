@@ -12,10 +12,13 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.app.subjects import subjects
-from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.judge.states import BROKEN, JobState
+from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
+from nomad_exporter.jobs.read.model import JobKey, Jobs
+from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.read.topics import SCALE_REFRESHES
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.metrics.compression import compress, join
 from nomad_exporter.metrics.formats import Format
@@ -28,10 +31,12 @@ from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work
+from tools.bench.job_model import Kind, Task
 from tools.bench.jobs import JobsAPI
 
 REGION = RegionKey("default", "global")
 INTERVAL = 30.0
+TIMEOUT = 10.0
 
 SMALL = 100
 LARGE = 1000
@@ -44,15 +49,31 @@ HEADER_BYTES = 220
 MAX_BYTES_AT_REST = 2 * (27_000 - 14_000)
 """A server may send 27 kB in 15 s, of which the polls of the agent need up to 14 kB. Jobs are read every 30 s."""
 
+INDEXES = 3
+"""Each read asks for the indexes of jobs, deployments and allocations. For each that has moved, it reads one list."""
+
+LOOPS = 1000
+SIZE_WITH_LOOPS = 1300
+"""Of so many jobs, just over ``LOOPS`` are services."""
+
+DISPATCHED = 10_000
+
 exporter_work = partial(work, package="nomad_exporter")
 
 
 class Region:
-    """A server with ``size`` jobs, and a store that has read them all. ``bodies`` are those of the newest read."""
+    """A server with ``size`` jobs, and a store that has read them once.
 
-    def __init__(self, size):
+    ``paths`` and ``bodies`` are those of the newest read.
+    """
+
+    def __init__(self, size, version="2.0.5"):
         self.api = JobsAPI(size, NOW.wall)
+        self.options = JobOptions(version=version)
         self.now = NOW
+        self.read_began = NOW
+        self.seconds_per_request = 0.0
+        self.paths = []
         self.bodies = []
         self.store = RegionStore(render_listing)
         (subject,) = (subject for subject in subjects(CONFIG) if subject.source is JOBS)
@@ -64,15 +85,26 @@ class Region:
         (entry,) = self.store.fresh_entries(self.now)
         return entry
 
+    @property
+    def verdicts(self):
+        return {key: job.verdict for key, job in self.entry.listing.judgement.by_key.items()}
+
+    @property
+    def sent_bytes(self):
+        """The size of all responses of the newest read, without compression."""
+        return sum(HEADER_BYTES + len(body) for body in self.bodies)
+
     def read(self, changes=0):
         """Let one interval pass in which so many jobs change, and read, judge and render the jobs."""
         for _ in range(changes):
             self.api.change()
-        self.now += INTERVAL
+        self.read_began += INTERVAL
+        self.now = self.read_began
+        self.paths = []
         self.bodies = []
         previous = self.store.get(REGION, JOBS)
         jobs = read_jobs(
-            Session(self._send, lambda: self.now, 10.0), JobOptions(), previous.answer if previous else None
+            Session(self._send, lambda: self.now, TIMEOUT), self.options, previous.answer if previous else None
         )
         self.store.record(REGION, Reading(JOBS, jobs, self.now, 0.0), ANY_SERVER)
 
@@ -80,8 +112,10 @@ class Region:
         return compress(render_regions([self.entry.rendered], Format.TEXT))
 
     def _send(self, path, *_, **__):
+        self.now += self.seconds_per_request
+        self.paths.append(path)
         self.bodies.append(self.api.body(path))
-        return Reply(200, self.bodies[-1], {b"x-nomad-index": b"%d" % self.api.index})
+        return Reply(200, self.bodies[-1], {b"x-nomad-index": b"%d" % self.api.index(path)})
 
 
 def test_jobs_of_the_benchmark_are_read_and_judged_as_they_are_meant():
@@ -101,19 +135,112 @@ def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
 
     region.read()
 
-    assert len(region.bodies) == 2 + SCALE_REFRESHES
-    assert sum(HEADER_BYTES + len(body) for body in region.bodies) < MAX_BYTES_AT_REST
+    assert len(region.bodies) == INDEXES + SCALE_REFRESHES == 22
+    assert region.sent_bytes < MAX_BYTES_AT_REST
 
 
 @pytest.mark.parametrize("changes", [1, 50])
-def test_each_change_costs_one_request_beside_the_two_lists(changes):
+def test_each_change_costs_one_request_beside_the_three_lists(changes):
     region = Region(SMALL)
     region.read()
     at_rest = len(region.bodies)
 
     region.read(changes)
 
-    assert len(region.bodies) == at_rest + 2 + changes
+    assert len(region.bodies) == at_rest + INDEXES + changes
+
+
+def read_during_crashes(region, number, task=Task.MAIN):
+    """Let a task of so many jobs crash, read within the limits, and return the verdicts about these jobs."""
+    keys = region.api.crash(number, region.read_began.wall + INTERVAL, task)
+    region.read()
+    assert len(region.paths) <= 2 * INDEXES + MAX_SINGLE_REQUESTS
+    assert region.now.since(region.read_began) < TIMEOUT
+    verdicts = region.verdicts
+    return [verdicts[JobKey(*key)] for key in keys]
+
+
+def count_causes(verdicts):
+    return Counter((verdict.state, verdict.cause) for verdict in verdicts)
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize("task", Task)
+def test_jobs_that_break_at_once_have_state_and_cause_after_one_read(task):
+    region = Region(SIZE_WITH_LOOPS)
+
+    verdicts = read_during_crashes(region, LOOPS, task)
+
+    assert count_causes(verdicts) == {(JobState.CRASH_LOOPING, Cause.EXITED): LOOPS}
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_slow_server_gives_states_after_one_read_and_causes_after_four_while_the_jobs_keep_changing():
+    region = Region(SIZE_WITH_LOOPS)
+    region.seconds_per_request = 0.007  # The time of a read is just enough for one request about each job.
+
+    first, *_, fourth = [read_during_crashes(region, LOOPS) for _ in range(4)]
+
+    assert {verdict.condition for verdict in first} <= BROKEN
+    assert count_causes(fourth) == {(JobState.CRASH_LOOPING, Cause.EXITED): LOOPS}
+
+
+def test_server_that_is_too_slow_for_one_request_about_each_job_starves_no_job():
+    region = Region(SMALL)
+    region.seconds_per_request = 0.15  # The time of a read is enough for 44 requests about single jobs.
+
+    reads = [read_during_crashes(region, 70) for _ in range(8)]
+
+    for verdicts in reads[3:]:
+        assert count_causes(verdicts) == {(JobState.CRASH_LOOPING, Cause.EXITED): 70}
+
+
+def test_jobs_that_break_at_once_cause_only_one_scan_of_the_allocations():
+    region = Region(SMALL)
+
+    read_during_crashes(region, 70)
+
+    lists = [path for path in region.paths if not path.startswith("/v1/job/")]
+    scans = [path for path in lists if "&prefix=" not in path and "&per_page=1" not in path]
+    assert [path.partition("?")[0] for path in scans] == ["/v1/jobs", "/v1/allocations"]
+
+
+def cost_after_dispatches(number, kind, version):
+    """Return the requests and the bytes of a read that finds one new run after so many earlier runs."""
+    region = Region(SMALL, version)
+    now = int(NOW.wall)
+    region.api.dispatch(range(now - number, now), kind)
+    region.read()
+    region.api.dispatch([now], kind)
+    region.read()
+    assert region.entry.listing.judgement.jobs.failure is None
+    return len(region.paths), region.sent_bytes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("kind", "version"), [(Kind.ENDED_BATCH, "2.0.5"), (Kind.ENDED_BATCH, "1.4.14"), (Kind.QUEUED_BATCH, "2.0.5")]
+)
+def test_ten_thousand_dispatched_runs_cost_no_more_than_fifty(kind, version):
+    few_requests, few_bytes = cost_after_dispatches(50, kind, version)
+
+    requests, sent_bytes = cost_after_dispatches(DISPATCHED, kind, version)
+
+    assert requests == few_requests
+    assert sent_bytes < 1.01 * few_bytes  # The counts have more digits.
+
+
+@pytest.mark.slow
+def test_first_read_of_ten_thousand_dispatched_runs_fetches_only_one_page():
+    region = Region(SMALL)
+    now = int(NOW.wall)
+    region.api.dispatch(range(now - DISPATCHED, now), Kind.ENDED_BATCH)
+
+    region.read()
+
+    assert sum(body.count(b'"JobSummary"') for body in region.bodies if b"/dispatch-" in body) <= RUNS_LIMIT + 1
 
 
 def test_nothing_is_judged_or_rendered_at_rest():
