@@ -20,7 +20,7 @@ from statistics import median
 import trustme
 
 from tests.support import dashboards
-from tools.bench import fleet, job_cost, panel_cost, rule_cost, rule_series, serving
+from tools.bench import broken_jobs, fleet, job_cost, panel_cost, rule_cost, rule_series, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
@@ -103,21 +103,19 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
 def measure_jobs(sizes: Sequence[int], repeats: int) -> Table:
     """Measure exporters whose jobs are at rest or change, all at the same time."""
     loads = [job_cost.Load(size, changes) for size in sizes for changes in (0, job_cost.CHANGES_PER_SECOND)]
-    table = defaultdict(list)
     with job_cost.running_together(SERVER, loads) as setups:
-        for _ in range(repeats):
-            before = _ticks()
-            rows = job_cost.measure_costs(setups)
-            stolen = _stolen_since(before)
-            for name, figures in rows.items():
-                table[name].append({**figures, **stolen})
-    return table
+        return repeat_together(partial(job_cost.measure_costs, setups), repeats)
 
 
 def measure_job_probes(sizes: Sequence[int], repeats: int) -> Table:
     """Measure the probes of an exporter without jobs, and of exporters whose jobs change."""
     loads = [job_cost.WITHOUT_JOBS, *(job_cost.Load(size, job_cost.CHANGES_PER_SECOND) for size in sizes)]
     return repeat({str(load): partial(job_cost.measure_probes, SERVER, load) for load in loads}, repeats)
+
+
+def measure_broken_jobs(size: int, repeats: int) -> Table:
+    """Measure an exporter whose jobs are at rest, and the same exporter after a tenth of them has broken at once."""
+    return repeat_together(partial(broken_jobs.measure, SERVER, size, size // 10), repeats)
 
 
 def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
@@ -180,6 +178,18 @@ def repeat(measurements: Mapping[str, Callable[[], Figures]], repeats: int) -> T
             before = _ticks()
             figures = measure()
             table[name].append({**figures, **_stolen_since(before)})
+    return table
+
+
+def repeat_together(measure: Callable[[], Mapping[str, Figures]], repeats: int) -> Table:
+    """Return the figures of a measurement that yields all rows of a table at once."""
+    table = defaultdict(list)
+    for _ in range(repeats):
+        before = _ticks()
+        rows = measure()
+        stolen = _stolen_since(before)
+        for name, figures in rows.items():
+            table[name].append({**figures, **stolen})
     return table
 
 
@@ -255,6 +265,7 @@ def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return {
         "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
         "Probes with jobs": measure_job_probes(arguments.jobs, arguments.repeats),
+        "Broken jobs": measure_broken_jobs(max(arguments.jobs), arguments.repeats),
     }
 
 

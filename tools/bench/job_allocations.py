@@ -23,6 +23,8 @@ _DESCRIPTIONS = {
 }
 _TRANSITIONS = ("ForceReschedule", "Migrate", "MigrateDisablePlacement", "NoShutdownDelay", "Reschedule")
 
+_NODES = [{"NodeID": node_id(number), "NodeName": node_name(number)} for number in range(SYSTEM_NODES)]
+
 _EMPTY_EVENT: Body = {
     "Details": {},
     "DiskLimit": 0,
@@ -71,7 +73,7 @@ def _statuses(job: Job) -> Sequence[str]:
 
 def _allocation(job: Job, group: str, position: int, status: str) -> Body:
     name = f"{job.id}.{group}[{position}]"
-    node = (job.create_index + position) % SYSTEM_NODES
+    node = _NODES[(job.create_index + position) % len(_NODES)]
     started = job.submit_time + position * job.create_index
     health = {"Canary": False, "Healthy": True, "ModifyIndex": job.modify_index + 2, "Timestamp": format_time(started)}
     return {
@@ -94,8 +96,7 @@ def _allocation(job: Job, group: str, position: int, status: str) -> Body:
         "Name": name,
         "Namespace": job.namespace,
         "NextAllocation": "",
-        "NodeID": node_id(node),
-        "NodeName": node_name(node),
+        **node,
         "PreemptedAllocations": None,
         "PreemptedByAllocation": "",
         "RescheduleTracker": None,
@@ -105,10 +106,11 @@ def _allocation(job: Job, group: str, position: int, status: str) -> Body:
 
 
 def _task_states(job: Job, position: int, allocation: Body) -> dict[str, Body]:
-    status = allocation["ClientStatus"]
-    events = [*_start(), *_end(status)]
-    state = "dead" if status in ("complete", "failed") else "running"
-    states: dict[str, Body] = {Task.MAIN: _task_state(state, events, job.submit_time + NANOSECONDS)}
+    states: dict[str, Body] = {}
+    if not job.is_main_task_looping:
+        ending = _end(allocation["ClientStatus"])
+        state = "dead" if ending else "running"
+        states[Task.MAIN] = _task_state(state, [*_start(), *ending], job.submit_time + NANOSECONDS)
     if job.loop:
         is_running = job.is_between_crashes(position)
         states[job.loop.task] = _looping_task_state(job.loop, allocation["ModifyTime"], is_running=is_running)
@@ -137,7 +139,7 @@ def _end(status: str) -> list[Body]:
 
 def _looping_task_state(loop: Loop, changed: int, *, is_running: bool) -> Body:
     rng = random.Random(changed)  # noqa: S311  # Made-up data, not a secret.
-    events = []
+    events: list[Body] = []
     while len(events) < _KEPT_EVENTS:
         events += [_started(), _terminated(exit_code=1), _restarting(_RESTART_DELAY + rng.randrange(NANOSECONDS))]
     if is_running:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from datetime import UTC, datetime
+from hashlib import blake2b
 from typing import Any
 from uuid import UUID
 
@@ -175,7 +176,7 @@ def blocked_evaluation(job: Job) -> dict[str, Any]:
 
 def random_id(seed: str) -> str:
     """Return a UUID that is the same for the same seed."""
-    return str(UUID(bytes=random.Random(seed).randbytes(16)))  # noqa: S311  # Made-up data, not a secret.
+    return str(UUID(bytes=blake2b(seed.encode(), digest_size=16).digest()))
 
 
 def format_time(nanoseconds: int) -> str:

@@ -107,15 +107,19 @@ def _write_config(file: Path, load: Load, interval: float) -> None:
 
 
 @contextmanager
+def running_at_default_interval(recording: str, load: Load) -> Iterator[Setup]:
+    """Run a setup within the block, which begins when all jobs have been read."""
+    with _started(recording, load) as setup:
+        _write_config(setup.config, load, JOBS_INTERVAL)
+        setup.exporter.process.send_signal(signal.SIGHUP)
+        yield setup
+
+
+@contextmanager
 def running_together(recording: str, loads: Sequence[Load]) -> Iterator[Sequence[Setup]]:
     """Run a setup for each load at the default intervals within the block. A reference without jobs comes first."""
     with ExitStack() as stack:
-        setups = []
-        for load in (WITHOUT_JOBS, *loads):
-            setup = stack.enter_context(_started(recording, load))
-            _write_config(setup.config, load, JOBS_INTERVAL)
-            setup.exporter.process.send_signal(signal.SIGHUP)
-            setups.append(setup)
+        setups = [stack.enter_context(running_at_default_interval(recording, load)) for load in (WITHOUT_JOBS, *loads)]
         # The first read after the reload finds the changes of less than a whole interval.
         _scrape_in_turn(setups, round(JOBS_INTERVAL / INTERVAL))
         yield setups

@@ -1,4 +1,4 @@
-"""A recorded server of a region with made-up jobs, which change at a steady rate."""
+"""A recorded server of a region with made-up jobs, which change at a steady rate or crash before each read."""
 
 from __future__ import annotations
 
@@ -6,11 +6,26 @@ import gzip
 import json
 import threading
 import time
+from dataclasses import dataclass
 from email.utils import formatdate
 
 from tests.support.recordings import situation
 from tools.bench.jobs import JobsAPI
 from tools.bench.server import GZIP_LEVEL, Server, format_response
+
+_JOBS_INDEX = "/v1/jobs?namespace=*&per_page=1"
+"""The request with which a read begins, unless the exporter has no list of jobs or a list that is too old."""
+
+_ABOUT_JOBS = ("/v1/job", "/v1/allocations", "/v1/deployments", "/v1/evaluations")
+
+
+@dataclass
+class Read:
+    """What the server has answered in one read of jobs. ``began`` is a time of the monotonic clock."""
+
+    began: float
+    requests: int = 0
+    sent_bytes: int = 0
 
 
 class JobsServer(Server):
@@ -19,6 +34,10 @@ class JobsServer(Server):
     def __init__(self, recording: str, size: int, changes_per_second: int) -> None:
         super().__init__()
         self.sent_bytes = 0
+        self.looping_jobs = 0
+        """So many jobs crash before each read."""
+        self.newest_read = Read(time.monotonic())
+        self._new_read = threading.Condition()
         self._lock = threading.Lock()
         self._api = JobsAPI(size, time.time())
         self._changes_per_second = changes_per_second
@@ -33,6 +52,8 @@ class JobsServer(Server):
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``, with the headers that Nomad sends."""
         headers = {"Content-Type": "application/json", "Vary": "Accept-Encoding", "Date": formatdate(usegmt=True)}
+        if target.startswith(_JOBS_INDEX):
+            self._begin_read()
         body = self._recorded.get(target)
         if body is None:
             body, index = self._query_state(target)
@@ -43,7 +64,24 @@ class JobsServer(Server):
         response = format_response(body, headers)
         with self._lock:
             self.sent_bytes += len(response)
+            if target.startswith(_ABOUT_JOBS):
+                self.newest_read.requests += 1
+                self.newest_read.sent_bytes += len(response)
         return response
+
+    def wait_for_read(self, timeout: float) -> Read:
+        """Return the next read as soon as it begins. Its numbers grow until it has ended."""
+        with self._new_read:
+            if not self._new_read.wait(timeout):
+                raise TimeoutError(f"the exporter has begun no read of jobs in {timeout:g} s")
+            return self.newest_read
+
+    def _begin_read(self) -> None:
+        with self._new_read:
+            self.newest_read = Read(time.monotonic())
+            self._new_read.notify_all()
+        with self._lock:
+            self._api.crash(self.looping_jobs, time.time())
 
     def _query_state(self, target: str) -> tuple[bytes, int]:
         """Make the changes that are due, and return a body with its index."""
