@@ -75,10 +75,14 @@ class Region:
         self.seconds_per_request = 0.0
         self.paths = []
         self.bodies = []
+        self.restart()
+        self.read()
+
+    def restart(self):
+        """Forget all earlier reads."""
         self.store = RegionStore(render_listing)
         (subject,) = (subject for subject in subjects(CONFIG) if subject.source is JOBS)
         self.store.configure([replace(subject, is_enabled=True, clusters=frozenset({REGION.cluster}))])
-        self.read()
 
     @property
     def entry(self):
@@ -195,6 +199,17 @@ def test_server_that_is_too_slow_for_one_request_about_each_job_starves_no_job()
 
     for verdicts in reads[3:]:
         assert count_causes(verdicts) == {(JobState.CRASH_LOOPING, Cause.EXITED): 70}
+
+
+def test_crash_loops_keep_no_other_job_unread_after_a_start_with_a_slow_server():
+    region = Region(SMALL)
+    region.seconds_per_request = 0.15
+    region.restart()
+
+    for _ in range(6):
+        read_during_crashes(region, 70)
+
+    assert JobState.UNREAD not in {verdict.state for verdict in region.verdicts.values()}
 
 
 def test_jobs_that_break_at_once_cause_only_one_scan_of_the_allocations():

@@ -94,7 +94,7 @@ def _with_ending(job: Job, listed: ListedJob, answers: Answers) -> Job:
 
 def _with_scheduled_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None, now: float) -> Job:
     runs = answers.run_lists.of(listed)
-    specification = answers.facts.specifications.of(listed)
+    specification = answers.facts.schedules.of(listed)
     schedule = specification.schedule if specification else None
     lacks_schedule = job.has_details and not job.is_stopped and schedule is None
     allocations = answers.facts.allocations if job.has_details else None

@@ -6,7 +6,8 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
   minutes.
 - ``/v1/jobs`` with a prefix gives a few dispatched runs. It is read for each parameterized job whose runs have changed.
 - ``/v1/job/ID/scale`` gives the wanted and the running allocations. It is read for each service or system job that has
-  changed, or has canaries or new allocations of undecided health. Each read also refreshes a few of the oldest answers.
+  changed, or has canaries, restarting allocations or new allocations of undecided health. Each read also refreshes a
+  few of the oldest answers.
 - ``/v1/deployments`` gives the deployments that have neither succeeded nor been cancelled. It is read if its index has
   moved. Every five minutes, a request for each namespace shows where the token has ``read-job``.
 - ``/v1/evaluations`` says why placements fail. It is read while an allocation is queued.

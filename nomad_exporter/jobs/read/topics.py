@@ -41,15 +41,18 @@ class JobFacts:
     """The facts of all topics."""
 
     scales: Facts[Scale] = NO_FACTS
+    schedules: Facts[Specification] = NO_FACTS
+    """The specifications of periodic jobs."""
     allocations: Facts[Allocations] = NO_FACTS
     specifications: Facts[Specification] = NO_FACTS
+    """The specifications of the jobs and runs whose allocations can be judged only with the lifecycles of tasks."""
     examined: Sequence[ListedJob] = ()
     """The jobs and runs whose allocations were needed."""
 
     @property
     def has_changed(self) -> bool:
         """Whether a fact differs from the previous read."""
-        return any(facts.has_changed for facts in (self.scales, self.allocations, self.specifications))
+        return any(facts.has_changed for facts in (self.scales, self.schedules, self.allocations, self.specifications))
 
 
 def _any_change(job: ListedJob) -> Hashable:
@@ -120,6 +123,10 @@ def read_job_facts(
     scales = read_missing_facts(session, scales_topic, counted, previous.scales)
 
     detailed = [job for job in jobs if details.covers(job.key.namespace) and not job.is_stopped]
+    # Schedules come before allocations, because many crash loops can use up every read.
+    periodic = [job for job in detailed if job.kind is JobKind.PERIODIC]
+    schedules = read_missing_facts(session, _SPECIFICATIONS, periodic, previous.schedules)
+
     examined = previous.examined
     # A refresh can have changed the previous counts after that read had chosen its jobs.
     if not is_at_rest or scales.has_changed or previous.scales.has_changed:
@@ -132,13 +139,13 @@ def read_job_facts(
     )
     allocations = read_missing_facts(session, allocations_topic, examined, previous.allocations)
 
-    specified = [job for job in detailed if job.kind is JobKind.PERIODIC]
-    specified += [job for job in examined if needs_lifecycles(allocations.last_known(job) or ())]
+    specified = [job for job in examined if needs_lifecycles(allocations.last_known(job) or ())]
     specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
 
     # Refreshes come last, so that no job stays unread in a busy region.
     return JobFacts(
         scales=refresh_facts(session, scales_topic, counted, scales),
+        schedules=refresh_facts(session, _SPECIFICATIONS, periodic, schedules),
         allocations=refresh_facts(session, allocations_topic, examined, allocations),
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
         examined=examined,
