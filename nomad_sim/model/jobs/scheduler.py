@@ -78,14 +78,14 @@ def _has_failed_deployment(job: Job) -> bool:
 
 
 def _stop_unwanted(job: Job, now: float) -> Job:
-    """Stop the allocations beyond the count, canaries of older versions, and those that a promoted canary replaces."""
+    """Stop the allocations beyond the count, canaries without a future, and those that a promoted canary replaces."""
     newest = {each.place: each for each in job.live if not each.is_canary}
 
     def is_wanted(allocation: Allocation) -> bool:
         if job.spec.is_stopped:
             return False
         if allocation.is_canary:
-            return allocation.version == job.version
+            return allocation.version == job.version and not _has_failed_deployment(job)
         is_in_count = job.spec.type == SYSTEM or int(allocation.slot) < job.spec.group(allocation.group).count
         return is_in_count and newest[allocation.place] is allocation
 

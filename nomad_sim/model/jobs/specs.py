@@ -27,7 +27,7 @@ class TaskKind(Enum):
     """It must end before the main task starts."""
     SIDECAR = "proxy"
     """It runs beside the main task of a service."""
-    MAIN = "task"
+    MAIN = "main"
 
 
 class Behavior(Enum):

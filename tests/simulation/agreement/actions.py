@@ -10,11 +10,12 @@ from nomad_sim.job_faults import JOB_FAULTS, JobFault, behave, deploy
 from nomad_sim.model.agents import State
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.job_operations import JobOperator
-from nomad_sim.model.jobs.catalogue import BACKUP, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, TRANSCODE
+from nomad_sim.model.jobs.catalogue import API, BACKUP, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, TRANSCODE
 from nomad_sim.model.jobs.specs import Behavior, Restart
 from tests.simulation.history import Step
 
 _ONE_PAYMENT = PAYMENTS.with_groups(count=1)
+_CRASHING_CANARY = replace(API.with_groups(behavior=Behavior.EXITS, restart=Restart.FOR_EVER), has_canary=True)
 
 
 def _heal(operator: JobOperator) -> None:
@@ -28,6 +29,7 @@ _MORE_FAULTS = {
     "scale-to-one": JobFault(lambda operator: operator.run(_ONE_PAYMENT), "scale payments to 1"),
     "fix-with-canary": JobFault(deploy(replace(_ONE_PAYMENT, has_canary=True)), "deploy a canary of payments"),
     "promote-fix": JobFault(lambda operator: operator.promote(PAYMENTS.key), "promote the canary of payments"),
+    "deploy-crashing-canary": JobFault(deploy(_CRASHING_CANARY), "deploy a canary of api that crashes at each start"),
     "loop-on-nodes": JobFault(
         behave(LOG_SHIPPER.key, Behavior.EXITS, restart=Restart.FOR_EVER), "let log-shipper restart for ever"
     ),

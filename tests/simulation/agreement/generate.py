@@ -18,7 +18,7 @@ THEMES = (
     ("crash-one", "crash-loop", "leak-memory", "heal"),
     ("crash-sidecar", "miss-variable", "heal", "scale-to-zero", "stop", "purge", "repair"),
     ("deploy", "deploy-unhealthy", "deploy-and-revert", "deploy-too-big", "hang-prestart", "heal"),
-    ("deploy-canary", "promote", "deploy-unhealthy"),
+    ("deploy-canary", "promote", "deploy-crashing-canary"),
     ("scale-to-one", "crash-all", "fix-with-canary", "promote-fix"),
     ("fail-on-node", "loop-on-nodes", "heal", "drain"),
     ("fail-runs", "hang-run", "loop-runs", "miss-launches", "disable-schedule", "heal", "repair"),

@@ -35,7 +35,8 @@ class JobsPlay:
         self._history = history
         self._report = report
         # The servers have no faults here, and the messages of several servers would take most of the time.
-        self._cluster = own_cluster(replace(history, servers=1))
+        # Shrinking removes clients, but a cluster without any has no jobs.
+        self._cluster = own_cluster(replace(history, servers=1, clients=max(history.clients, 1)))
         self._readers = Readers(self._cluster)
         self._began = self._cluster.world.now
         self._next_read = self._began + history.chance % READ_INTERVAL

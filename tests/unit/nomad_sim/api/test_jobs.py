@@ -214,20 +214,20 @@ def tasks_of(allocation: Any) -> dict[str, tuple[str, str]]:
 @pytest.mark.parametrize(
     ("fault", "job", "status", "tasks"),
     [
-        ("crash-all", "payments", "failed", {"task": ("dead", f"{STARTS}, Terminated, Not Restarting")}),
-        ("leak-memory", "web", "running", {"task": ("running", STARTS)}),
+        ("crash-all", "payments", "failed", {"main": ("dead", f"{STARTS}, Terminated, Not Restarting")}),
+        ("leak-memory", "web", "running", {"main": ("running", STARTS)}),
         (
             "miss-variable",
             "cart",
             "running",
-            {"proxy": ("running", STARTS), "task": ("pending", "Received, Task Setup, Template")},
+            {"proxy": ("running", STARTS), "main": ("pending", "Received, Task Setup, Template")},
         ),
-        ("hang-prestart", "api", "running", {"prepare": ("running", STARTS), "task": ("pending", "Received")}),
+        ("hang-prestart", "api", "running", {"prepare": ("running", STARTS), "main": ("pending", "Received")}),
         (
             "crash-sidecar",
             "cart",
             "running",
-            {"proxy": ("pending", f"{STARTS}, Terminated, Restarting"), "task": ("running", STARTS)},
+            {"proxy": ("pending", f"{STARTS}, Terminated, Restarting"), "main": ("running", STARTS)},
         ),
     ],
 )
@@ -273,7 +273,7 @@ def test_task_keeps_ten_events_and_its_allocation_awaits_a_replacement(api: Noma
     inject_job_fault(api.cluster, "crash-loop")
     pass_time(api.cluster, 20.0)
     failed = get(api, "/v1/job/web/allocations")[0]
-    task = failed["TaskStates"]["task"]
+    task = failed["TaskStates"]["main"]
     attempts = ["Started", "Terminated", "Restarting"] * 2 + ["Started", "Terminated", "Not Restarting"]
 
     assert ids(task["Events"], "Type") == ["Task Setup", *attempts]
@@ -291,7 +291,7 @@ def test_run_that_a_drain_kills_is_complete_and_is_not_replaced(api: NomadApi) -
 
     assert (run["Status"], killed["ClientStatus"], killed["DesiredStatus"]) == ("dead", "complete", "stop")
     assert killed["DesiredTransition"]["Migrate"]
-    assert tasks_of(killed) == {"task": ("dead", f"{STARTS}, Killing, Terminated, Killed")}
+    assert tasks_of(killed) == {"main": ("dead", f"{STARTS}, Killing, Terminated, Killed")}
 
 
 # Contents and parameters.

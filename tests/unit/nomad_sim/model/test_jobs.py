@@ -10,7 +10,7 @@ from nomad_sim.faults import ConflictError, inject_job_fault
 from nomad_sim.job_faults import JOB_FAULTS, REPAIR
 from nomad_sim.model.cluster import Cluster
 from nomad_sim.model.jobs.catalogue import API, BACKUP, CART, LOG_SHIPPER, MIGRATE, PAYMENTS, STANDARD, TRANSCODE, WEB
-from nomad_sim.model.jobs.specs import Spec
+from nomad_sim.model.jobs.specs import Behavior, Spec
 from nomad_sim.model.jobs.state import Job
 from nomad_sim.model.jobs.store import JobStore
 from tests.support.clusters import calm_cluster, copied, pass_time
@@ -178,6 +178,15 @@ def test_canary_waits_for_its_promotion(cluster: Cluster) -> None:
     inject(cluster, "promote", 20.0)
     assert [each.release for each in job(cluster, API).live] == [2, 2]
     assert job(cluster, API).deployment.status == "successful"
+
+
+def test_canary_of_a_failed_deployment_is_stopped(cluster: Cluster) -> None:
+    cluster.jobs_of("c1").run(replace(API.with_groups(behavior=Behavior.FAILS_CHECK), release=2, has_canary=True))
+    pass_time(cluster, 65.0)
+    canary = job(cluster, API).allocations[-1]
+
+    assert (canary.is_canary, canary.is_healthy, canary.status, canary.is_stopped) == (True, False, "complete", True)
+    assert (job(cluster, API).deployment.status, healthy(cluster, API)) == ("failed", 2)
 
 
 @pytest.mark.parametrize(
