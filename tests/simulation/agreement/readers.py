@@ -6,7 +6,6 @@ A read takes no simulated time, so both readers see the same moment.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any, NamedTuple, cast
 from unittest.mock import patch
 
@@ -62,7 +61,7 @@ class Readers:
         assert isinstance(nodes, Nodes), nodes
         options = JobOptions(eligible_nodes=nodes.eligible_ids, version=self._version)
         # Each read refreshes the oldest counts. With a few jobs that would be all of them, and hide an outdated cache.
-        with patch.object(topics, "_SCALES", replace(topics._SCALES, refreshes=0)):
+        with patch.object(topics, "SCALE_REFRESHES", 0):
             jobs = read_jobs(self._session(), options, self._jobs)
         assert isinstance(jobs, Jobs), jobs
         self._jobs = jobs

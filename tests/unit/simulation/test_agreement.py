@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from nomad_exporter.jobs.read import topics
@@ -69,7 +67,7 @@ def test_readers_agree_in_a_random_history(number: int) -> None:
 
 
 def test_cache_that_trusts_the_indexes_breaks_the_agreement(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(topics, "_SCALES", replace(topics._SCALES, is_unsettled=lambda *_: False))
+    monkeypatch.setattr(topics, "_is_scale_unsettled", lambda *_: False)
 
     violation = JobsPlay(PROMOTED_FIX).run().violation
 
