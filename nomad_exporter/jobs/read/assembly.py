@@ -149,7 +149,7 @@ def _is_restored(old: ListedJob, old_runs: Sequence[ListedJob], new: ListedJob, 
     old_keys = {run.key for run in old_runs}
     launched = {run.key for run in new_runs if run.create_index > old.summary_index} - old_keys
     # A run that begins after the restore raises the index again, but not the count of the launches that were undone.
-    if new.launches >= old.launches + len(launched):
+    if not launched or new.launches >= old.launches + len(launched):
         return False
     # ``nomad system reconcile summaries`` lowers the count, too, but it leaves the runs as they are.
     return {run.key for run in new_runs} - launched != old_keys

@@ -222,7 +222,6 @@ def test_failure_outlasts_garbage_collection_and_a_recount(server):
     server.put_periodic("backup", launches=1)
     server.read()
     server.purge(run)
-    server.read()
     server.put_periodic("backup", launches=0)
     assert server.read_job("backup").runs.is_failing
 
