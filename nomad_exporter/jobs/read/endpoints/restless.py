@@ -26,13 +26,11 @@ _PATH = "/v1/allocations?namespace=*&task_states=false"
 _INDEX = JobRequest(f"{_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
 
 _IS_LIVE = '(ClientStatus == "running" or ClientStatus == "pending")'
-_HAS_WAITING_TASK = 'ClientStatus == "running" and (any TaskStates as _, t { t.State == "pending" })'
+_IS_WAITING = 't.State == "pending" and ClientStatus == "running"'
 # A restart by a user or for a changed template has no reason.
-_HAS_FAILED_TASK = (
-    "any TaskStates as _, t { t.Restarts != 0 and "
-    '(any t.Events as e { e.Type == "Restarting" and e.RestartReason != "" }) }'
-)
-_IS_RESTLESS = f"{_IS_LIVE} and (({_HAS_WAITING_TASK}) or ({_HAS_FAILED_TASK}))"
+_HAS_FAILED = 't.Restarts != 0 and (any t.Events as e { e.Type == "Restarting" and e.RestartReason != "" })'
+# Each further level of parentheses multiplies the time that Nomad needs to parse the filter.
+_IS_RESTLESS = f"{_IS_LIVE} and (any TaskStates as _, t {{ {_IS_WAITING} or {_HAS_FAILED} }})"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
