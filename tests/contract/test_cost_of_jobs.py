@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import gc
 import gzip
+import json
 from collections import Counter
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -33,6 +35,8 @@ from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work
 from tools.bench.job_model import Kind, Task
 from tools.bench.jobs import JobsAPI
+
+RECORDED_ALLOCATIONS = Path(__file__).parent.parent / "job_recordings" / "2.0.5-allocations.json"
 
 REGION = RegionKey("default", "global")
 INTERVAL = 30.0
@@ -132,6 +136,17 @@ def test_jobs_of_the_benchmark_are_read_and_judged_as_they_are_meant():
         JobState.SUCCEEDED: 17,
         JobState.PARAMETERIZED: 2,
     }
+
+
+def test_looping_allocation_of_the_benchmark_has_the_fields_and_the_size_of_a_real_one():
+    (real,) = json.loads(RECORDED_ALLOCATIONS.read_text(encoding="utf-8"))["crash-loop"]
+    api = JobsAPI(SMALL, NOW.wall)
+    ((namespace, job_id),) = api.crash(1, NOW.wall)
+
+    made_up = json.loads(api.body(f"/v1/job/{job_id}/allocations?namespace={namespace}"))[0]
+
+    assert made_up.keys() == real.keys()
+    assert len(json.dumps(made_up)) == pytest.approx(len(json.dumps(real)), rel=0.05)
 
 
 def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
