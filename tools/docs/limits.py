@@ -12,9 +12,10 @@ from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.jobs.judge import cron, cron_dialect
-from nomad_exporter.jobs.read.endpoints import job_list
+from nomad_exporter.jobs.read.endpoints import allocations, dispatched, job_list
 from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
-from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
+from nomad_exporter.jobs.read.facts import MAX_UNSETTLED
+from nomad_exporter.jobs.read.session import BODY_LIMIT, MAX_SINGLE_REQUESTS
 from nomad_exporter.metrics import page, render
 from nomad_exporter.metrics.families.jobs import JOBS_PER_HOUR
 from nomad_exporter.metrics.families.nodes import NODES_PER_HOUR
@@ -101,6 +102,26 @@ LIMITS = (
     Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "a missed launch is not detected"),
     Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "a missed launch is not detected"),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
+    Limit(
+        "repeated requests of one kind in one read, about jobs that can change without moving an index",
+        f"{MAX_UNSETTLED:,}",
+        "the next read sends the others, and the jobs keep their last answers",
+    ),
+    Limit(
+        "size of a list of allocations, before and after decompression",
+        format_size(BODY_LIMIT),
+        "the poll fails with `too_large`, and the jobs that need the list are `unread` unless they show a fault",
+    ),
+    Limit(
+        "live allocations of a job whose tasks are read",
+        f"{allocations.DETAILED_LIMIT:,}",
+        "crash loops of the job are not detected",
+    ),
+    Limit(
+        "dispatched runs of a job that are judged",
+        f"{dispatched.RUNS_LIMIT} ended and {dispatched.RUNS_LIMIT} active",
+        "the older ended runs and the newer active runs are left out",
+    ),
     Limit("task drivers of a node", str(DRIVERS_LIMIT), "the rest is left out; unhealthy drivers are exported first"),
     Limit(
         "lost nodes of a region that discovery polls",
