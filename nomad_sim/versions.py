@@ -69,7 +69,7 @@ class Version:
     deployment_times: bool = True
     """Whether deployments have the times of their creation and their last change, as they do since Nomad 1.9.2."""
     unplaced_job_is_running: bool = True
-    """Whether a service that is deployed but runs nowhere has the status ``running``, instead of ``pending``."""
+    """Whether a service has the status ``running`` during its deployment, even if it runs nowhere."""
     autopilot_leader: bool = True
     """Whether autopilot health has the leader and the voters."""
     unhealthy_has_content_type: bool = False

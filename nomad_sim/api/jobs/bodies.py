@@ -78,7 +78,6 @@ def whole_job(job: Job, region: str, version: Version) -> Json:
 
 def _common_job_fields(job: Job, version: Version) -> Json:
     spec = job.spec
-    is_unplaced = job.is_deploying and not job.live
     fields = {
         "ID": spec.key.id,
         "Name": spec.key.id,
@@ -89,7 +88,7 @@ def _common_job_fields(job: Job, version: Version) -> Json:
         "Datacenters": ["dc1"],
         "Multiregion": None,
         "Stop": spec.is_stopped,
-        "Status": PENDING if is_unplaced and not version.unplaced_job_is_running else job.status,
+        "Status": job.status if version.unplaced_job_is_running else job.older_status,
         "StatusDescription": "",
         "SubmitTime": go.nanoseconds(job.submitted),
         "CreateIndex": job.create_index,

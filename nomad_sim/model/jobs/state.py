@@ -194,11 +194,19 @@ class Job:
     @property
     def status(self) -> str:
         """Nomad's status of the job, which says little about its health."""
+        return RUNNING if self.is_deploying else self.older_status
+
+    @property
+    def older_status(self) -> str:
+        """The status in the versions of Nomad in which a deployment does not keep a job running."""
         if self.spec.is_stopped:
             return DEAD
-        if self.spec.is_template or self.spec.type == SYSTEM or self.live or self.is_deploying:
+        if self.spec.is_template or self.spec.type == SYSTEM or self.live:
             return RUNNING
-        return PENDING if self.queued or self.awaits_replacement else DEAD
+        # In a deployment, a failure gets its evaluation only a moment later. Until then, the job seems given up.
+        is_planned = any(each.is_replacement_planned and not each.is_stopped for each in self.allocations)
+        has_evaluation = self.awaits_replacement and (is_planned or not self.is_deploying)
+        return PENDING if self.queued or has_evaluation else DEAD
 
     @property
     def summary(self) -> Counter[tuple[str, str]]:

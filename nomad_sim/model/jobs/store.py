@@ -140,7 +140,7 @@ def _without_garbage(job: Job, until: float) -> Job:
 
 
 def _with_indexes(before: Job | None, job: Job, index: int) -> Job:
-    is_modified = before is None or (before.version, before.status) != (job.version, job.status)
+    is_modified = before is None or _revision(before) != _revision(job)
     # The health of an allocation is no part of the summary, so a verdict about it moves neither index.
     is_summary_modified = before is None or before.summary != job.summary
     return replace(
@@ -150,6 +150,10 @@ def _with_indexes(before: Job | None, job: Job, index: int) -> Job:
         allocations=_parts_with_indexes(before.allocations if before else (), job.allocations, index),
         deployments=_parts_with_indexes(before.deployments if before else (), job.deployments, index),
     )
+
+
+def _revision(job: Job) -> tuple[int, str, str]:
+    return job.version, job.status, job.older_status
 
 
 def _parts_with_indexes(before: tuple[Part, ...], after: tuple[Part, ...], index: int) -> tuple[Part, ...]:

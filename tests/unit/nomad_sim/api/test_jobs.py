@@ -408,6 +408,18 @@ def test_status_of_a_job_that_never_found_a_node(series: str, status: str) -> No
     assert stub(api, "too-big")["Status"] == status
 
 
+def test_older_version_calls_a_deployed_job_dead_until_it_plans_the_replacement() -> None:
+    api = NomadApi(with_jobs(VERSIONS["1.6"]))
+    api.cluster.jobs_of(SERVER).run(replace(WEB.with_groups(behavior=Behavior.EXITS), key=Key("default", "new")))
+    seen = []
+    for _ in range(5):
+        pass_time(api.cluster, 1.0)
+        seen.append((stub(api, "new")["Status"], stub(api, "new")["JobSummary"]["ModifyIndex"]))
+    failure = next(each for each in seen if each[0] != "running")
+
+    assert (failure[0], seen[-1]) == ("dead", ("pending", failure[1]))
+
+
 # Capabilities.
 
 LIST = "/v1/jobs?namespace=*"
