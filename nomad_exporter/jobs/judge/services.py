@@ -21,6 +21,7 @@ from nomad_exporter.jobs.judge.troubles import (
     crash_loops,
     diagnose_loops,
     failed_starts,
+    is_replacement_near,
     mention_new_version,
     most_telling,
     next_change,
@@ -106,8 +107,7 @@ def _diagnose(case: _Case) -> Diagnosis:
 def _given_up(case: _Case) -> Diagnosis | None:
     job = case.job
     is_anything_left = any(group.running or group.starting or group.disconnected for group in job.groups)
-    may_be_replaced = any(loop.phase is Phase.GONE for loop in case.loops)
-    if job.status != "dead" or is_anything_left or may_be_replaced:
+    if job.status != "dead" or is_anything_left or is_replacement_near(job, case.loops, case.now):
         return None
     trouble = most_telling(troubles_of(job, wanted_groups(job)))
     return Diagnosis(JobState.GIVEN_UP, join_fragments(describe_trouble(trouble), "Nomad has given up"), trouble)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from itertools import chain
 
 from nomad_exporter.jobs.judge.causes import PLACEMENT_CAUSES, describe_trouble
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.read.evidence import PLANNING_GRACE
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, PlacementReason
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
@@ -58,10 +60,23 @@ def failed_starts(job: Job, now: float) -> list[Trouble]:
     return [trouble for trouble in troubles_of(job, job.groups) if now >= _start_expected_by(trouble)]
 
 
+def is_replacement_near(job: Job, loops: list[Trouble], now: float) -> bool:
+    """Return whether a job that seems dead may go on. Nomad calls it dead until it has planned a replacement."""
+    is_planned = any(now < _status_expected_by(trouble) for group in job.groups for trouble in group.troubles)
+    return is_planned or any(loop.phase is Phase.GONE for loop in loops)
+
+
+def _status_expected_by(trouble: Trouble) -> float:
+    return trouble.last_change + PLANNING_GRACE if trouble.phase is Phase.AWAITING_REPLACEMENT else 0.0
+
+
 def next_change(job: Job, now: float) -> float:
     """Return the time at which the same troubles may mean something else."""
     troubles = (trouble for group in job.groups for trouble in group.troubles)
-    times = (time for trouble in troubles for time in (trouble.loop_until, _start_expected_by(trouble)))
+    deadlines = (
+        (trouble.loop_until, _start_expected_by(trouble), _status_expected_by(trouble)) for trouble in troubles
+    )
+    times = chain.from_iterable(deadlines)
     return min((time for time in times if time > now), default=math.inf)
 
 

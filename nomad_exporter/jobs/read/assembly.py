@@ -111,9 +111,9 @@ def _with_scheduled_runs(job: Job, listed: ListedJob, answers: Answers, earlier:
 def _with_dispatched_runs(job: Job, listed: ListedJob, answers: Answers, earlier: Earlier | None) -> Job:
     """Return a parameterized job with its runs. If it has several dispatched schedules, one that fails counts."""
     allocations = answers.facts.allocations if job.has_details else None
-    if listed.has_schedule:
-        earlier = None  # The earlier result may be that of another dispatched schedule.
     all_series = answers.run_lists.series_of(listed) or [()]
+    if len(all_series) > 1 or listed.has_schedule or (earlier and earlier.job.has_schedule):
+        earlier = None  # The earlier result may be that of another dispatched schedule.
     results = [sum_up_runs(listed, series, allocations, earlier, now=0.0) for series in all_series]
     active = [run for run in answers.run_lists.of(listed) if not run.has_ended]
     number = len(active) if listed.has_schedule else max(len(active), listed.active_launches)
@@ -148,8 +148,13 @@ def _is_restored(old: ListedJob, old_runs: Sequence[ListedJob], new: ListedJob, 
         return True
     old_keys = {run.key for run in old_runs}
     launched = {run.key for run in new_runs if run.create_index > old.summary_index} - old_keys
-    # A run that begins after the restore raises the index again, but not the count of the launches that were undone.
-    if not launched or new.launches >= old.launches + len(launched):
+    # A run that begins or ends after the restore raises the index again, but the undone launches stay uncounted.
+    if new.launches >= old.launches + len(launched):
         return False
     # ``nomad system reconcile summaries`` lowers the count, too, but it leaves the runs as they are.
-    return {run.key for run in new_runs} - launched != old_keys
+    kept = {run.key for run in new_runs} - launched
+    if launched:
+        return kept != old_keys
+    # Garbage collection takes the oldest runs first, and a restore takes the newest.
+    newest = max(old_runs, key=lambda run: run.create_index, default=None)
+    return bool(kept) and newest is not None and newest.key not in kept

@@ -60,7 +60,10 @@ def read_run_lists(
 
     def revision(job: ListedJob) -> Hashable:
         # The runs of a dispatched schedule count in the summary of that schedule, which the list leaves out.
-        return job_list.index if job.has_schedule else job.summary_index
+        # Such a copy keeps its schedule if a new version of the job has none.
+        active = before.active.last_known(job)
+        has_copies = job.has_schedule or (active is not None and any(run.has_schedule for run in active.runs))
+        return job_list.index if has_copies else job.summary_index
 
     active_topic: Topic[Page] = Topic(
         request=lambda job: active_runs_request(job, before.active.last_known(job)),

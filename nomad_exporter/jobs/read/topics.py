@@ -94,7 +94,8 @@ def _are_allocations_unsettled(job: ListedJob, allocations: Allocations, seconds
 def _allocations_revision(details: Details, scales: Facts[Scale], job: ListedJob) -> Hashable:
     scale = scales.of(job)
     counts = tuple(scale.groups.values()) if scale else ()
-    return _any_change(job), details.restless.marks.get(job.key), counts
+    # An old Nomad calls a job dead until it has planned a replacement, and only the status shows that it has.
+    return _any_change(job), job.status, details.restless.marks.get(job.key), counts
 
 
 _SPECIFICATIONS: Topic[Specification] = Topic(request=specification_request, revision=lambda job: job.spec_index)

@@ -320,6 +320,25 @@ def test_loop_outlasts_the_moment_in_which_nomad_plans_the_replacement(server):
     assert [verdict_of(server).state for _ in range(2)] == ["crash_looping", "given_up"]
 
 
+def test_planned_replacement_counts_for_a_moment_although_the_list_still_calls_the_job_dead(server):
+    server.put("web", summary={"Failed": 1}, Status="dead")
+    planned = allocation("failed", ended=START + 15, FollowupEvalID="planned", TaskStates={"app": FAILED_TWICE})
+    server.allocations["web"] = [planned]
+
+    assert [verdict_of(server).state for _ in range(2)] == ["crash_looping", "given_up"]
+
+
+def test_replacement_that_is_planned_after_the_read_is_found_by_the_status_of_the_job(server):
+    job = server.put("web", summary={"Failed": 1}, Status="dead")
+    server.allocations["web"] = [allocation("failed", ended=START + 15, TaskStates={"app": FAILED_TWICE})]
+    server.read()
+    server.allocations["web"][0]["FollowupEvalID"] = "planned"
+    job["Status"] = "pending"
+    server.index += 1
+
+    assert verdict_of(server, after=300).state == "crash_looping"
+
+
 def test_loop_of_the_old_version_lasts_beside_a_canary(server):
     server.put("web", summary={"Failed": 1, "Running": 1}, scale={"Running": 0})
     server.allocations["web"] = [

@@ -40,6 +40,7 @@ def test_broken_job_is_503_with_its_facts_and_the_age() -> None:
             "kind": "service",
             "state": "given_up",
             "condition": "down",
+            "cause": "unknown",
             "groups": [{"task_group": "app", "wanted": 2, "running": 0, "starting": 0, "queued": 0}],
             "jobs": 1,
             "conditions": {"down": 1, "starting": 0, "degraded": 0, "faulty": 0, "unknown": 0, "ok": 0},

@@ -217,6 +217,16 @@ def test_restore_is_noticed_although_a_new_run_has_raised_the_index_again(server
     assert not server.read_job("backup").runs.is_failing
 
 
+def test_restore_is_noticed_although_an_older_run_has_ended_again(server):
+    server.put_run("backup", EARLIER, Complete=1)
+    undone = server.put_run("backup", LATER, Failed=1)
+    server.put_periodic("backup", launches=2)
+    server.read()
+    server.purge(undone)
+    server.put_periodic("backup", launches=1)
+    assert not server.read_job("backup").runs.is_failing
+
+
 def test_failure_outlasts_garbage_collection_and_a_recount(server):
     run = server.put_run("backup", LATER, Failed=1)
     server.put_periodic("backup", launches=1)
