@@ -48,7 +48,7 @@ COURSES = {
     "follower-cut-off": Course(17, 6, ("NomadServerFailed",)),
     "client-cut-off": Course(13, 4, ("NomadAllocationsLost",)),
     "service-down": Course(3, 7),
-    "client-disconnected": Course(13, 5, ("NomadAllocationsLost", "NomadAllocationsUnknown")),
+    "client-disconnected": Course(13, 5, ("NomadAllocationsLost",)),
     "client-unreachable": Course(13, 6),
     "driver-unhealthy": Course(12, 5),
     "token-revoked": Course(12, 2),
