@@ -27,6 +27,15 @@ REGRESSIONS = {
     "failed deployment that a restore undoes": History(
         clients=1, steps=(Step("deploy-unhealthy", wait=130), Step("restore-snapshot"))
     ),
+    "older deployment that a restore brings back": History(
+        clients=1,
+        steps=(
+            Step("deploy-and-revert"),
+            Step("save-snapshot"),
+            Step("deploy-unhealthy", wait=70),
+            Step("restore-snapshot"),
+        ),
+    ),
     "failed run that a restore undoes": History(
         clients=1, steps=(Step("dispatch-failing", wait=35), Step("restore-snapshot"))
     ),

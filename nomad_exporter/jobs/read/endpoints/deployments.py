@@ -69,7 +69,7 @@ class Deployments:
 
     def of(self, job: ListedJob) -> Deployment | None:
         """Return the deployment that explains the current version of a job, if there is one."""
-        newest = _if_current(self.by_job.get(job.key), job)
+        newest = _if_current(self._newest(job), job)
         if newest is None or newest.status is not DeploymentStatus.AWAITING_PROMOTION:
             return newest
         # A rollback can have canaries, too. Until somebody promotes them, the version that has failed keeps running.
@@ -78,16 +78,25 @@ class Deployments:
             return replace(failure, status=DeploymentStatus.FAILED)
         return newest
 
+    def _newest(self, job: ListedJob) -> ListedDeployment | None:
+        """Return the listed deployment of a job, or a newer failure that Nomad has collected."""
+        listed = self.by_job.get(job.key)
+        failure = self.failures.get(job.key)
+        # A failure of a version that the job has not reached was undone by a snapshot restore.
+        if failure is None or failure.job_spec_index > job.spec_index:
+            return listed
+        return failure if listed is None or listed.create_index < failure.create_index else listed
+
 
 def _if_current(listed: ListedDeployment | None, job: ListedJob) -> Deployment | None:
     """Return a deployment, unless it has failed and the job has been changed or restored since."""
     if listed is None or listed.job_create_index != job.create_index:
         return None
     deployment = listed.deployment
-    # After a snapshot restore, the job's index can also be lower than that of a deployment which is remembered.
-    if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index != job.spec_index:
+    if deployment.status is DeploymentStatus.FAILED and listed.job_spec_index < job.spec_index:
         return None
     # Nomad reverts the job in the Raft entry in which the deployment fails. A later change of the job is a user's.
+    # After a snapshot restore, the job can also be back at the version from before the revert.
     is_result_of_revert = listed.job_spec_index < job.spec_index <= listed.modify_index
     if deployment.status is DeploymentStatus.ROLLED_BACK and not is_result_of_revert:
         return None
@@ -137,20 +146,13 @@ def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply
     entries.sort(key=lambda entry: entry.create_index)
     failed_entries = [entry for entry in entries if entry.status == "failed"]
     failures = _newest_by_job(failed_entries, previous.failures, now)
-    listed = _newest_by_job(entries, previous.by_job, now)
-    index = decode_index(reply)
-    # A failure that is newer than the whole list was undone by a snapshot restore.
-    unexpired = {
-        key: old
-        for key, old in previous.failures.items()
-        if now < _expiry(old) and (index is None or old.modify_index <= index)
-    }
+    unexpired = {key: old for key, old in previous.failures.items() if now < _expiry(old)}
     remembered = _newer_than(failures, unexpired)
     return Deployments(
-        by_job={**listed, **_newer_than(listed, remembered)},
+        by_job=_newest_by_job(entries, previous.by_job, now),
         failures={**failures, **remembered},
         valid_until=min(map(_expiry, remembered.values()), default=math.inf),
-        index=index,
+        index=decode_index(reply),
         namespaces=namespaces,
     )
 
@@ -165,8 +167,9 @@ def _newest_by_job(
 def _newer_than(
     listed: Mapping[JobKey, ListedDeployment], known: Mapping[JobKey, ListedDeployment]
 ) -> dict[JobKey, ListedDeployment]:
-    """Return the ``known`` deployments of the jobs that have no ``listed`` deployment, or only an older one."""
-    return {key: old for key, old in known.items() if key not in listed or listed[key].create_index < old.create_index}
+    """Return the ``known`` failures of the jobs that have no ``listed`` failure, or only one that came earlier."""
+    # After a snapshot restore, an older deployment can fail later, so the order of creation does not decide.
+    return {key: old for key, old in known.items() if key not in listed or listed[key].modify_index < old.modify_index}
 
 
 def _expiry(failure: ListedDeployment) -> float:
