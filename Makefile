@@ -13,7 +13,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check --no-compile -
 export PYTHONDONTWRITEBYTECODE :=
 
 .PHONY: demo unit test test-full coverage system pythons libraries lint format docs public golden rules dashboards screenshot helm
-.PHONY: actionlint version dist fuzz soak simulate bench drill-systemd clean
+.PHONY: actionlint version dist fuzz soak simulate bench drill-systemd drill-nomad clean
 
 # A simulated Nomad cluster and an exporter that monitors it; options in ARGS, such as ARGS="--version 1.6 --prometheus".
 demo: $(RUNNABLE)
@@ -164,6 +164,11 @@ simulate: $(INSTALLED)
 # Install the deb of `make dist` on this machine, run the service through its life, and purge the package; as root.
 drill-systemd:
 	tests/drills/systemd.sh
+
+# Incidents of jobs on a real Nomad cluster on loopback; requires nomad on the PATH, or NOMAD=/path/to/nomad.
+# Options in ARGS, such as ARGS="--only leader-ends --save build/drill".
+drill-nomad: $(RUNNABLE)
+	@$(BIN)/python -m tools.drill_nomad $(ARGS)
 
 # What polls, scrapes, probes and rules cost; needs an idle machine with two cores, wrk, nginx and Prometheus. Options in ARGS.
 bench: $(INSTALLED)
