@@ -41,3 +41,34 @@ jobs:
         with:
           persist-credentials: false
       - run: make test PROFILE=ci ARGS="tests/contract tests/unit"
+
+  # Incidents of jobs on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
+  nomad:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        nomad: ["1.4.14", "2.0.5"]
+    container:
+      image: python:3.11-bookworm
+      options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts.
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Install Nomad
+        env:
+          VERSION: ${{ matrix.nomad }}
+        run: |
+          cd "$(mktemp --directory)"
+          release="https://releases.hashicorp.com/nomad/$VERSION/nomad_$VERSION"
+          curl --fail --silent --show-error --retry 3 --remote-name-all "${release}_linux_amd64.zip" "${release}_SHA256SUMS"
+          sha256sum --check --ignore-missing "nomad_${VERSION}_SHA256SUMS"
+          unzip "nomad_${VERSION}_linux_amd64.zip" nomad -d /usr/local/bin
+      - run: make drill-nomad ARGS="--save build/drill"
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: drill-nomad-${{ matrix.nomad }}
+          path: build/drill
