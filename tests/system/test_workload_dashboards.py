@@ -18,7 +18,7 @@ QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARD
 OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / B", "Nomad / Jobs / Periodic jobs / C")
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
 
-OF_ONE_QUERY = {"state", "reason", "status", "version"}
+OF_ONE_QUERY = {"state", "cause", "status", "version"}
 """Labels that one query of a table contributes to a row. Every query must have the others, which join the rows."""
 
 
