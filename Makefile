@@ -167,7 +167,7 @@ drill-systemd:
 
 # Incidents of jobs on a real Nomad cluster on loopback; requires nomad on the PATH, or NOMAD=/path/to/nomad.
 # Options in ARGS, such as ARGS="--only leader-ends --save build/drill".
-drill-nomad: $(RUNNABLE)
+drill-nomad: $(INSTALLED)
 	@$(BIN)/python -m tools.drill_nomad $(ARGS)
 
 # What polls, scrapes, probes and rules cost; needs an idle machine with two cores, wrk, nginx and Prometheus. Options in ARGS.
