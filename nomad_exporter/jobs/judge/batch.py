@@ -62,13 +62,11 @@ def judge_batch(job: Job, now: float) -> JobVerdict:
     if job.ending:
         row = OUTCOMES[job.ending.outcome]
         diagnosis = diagnose_ending(job.ending)
-        explanation = join_fragments(diagnosis.explanation, mention_new_version(job, diagnosis.trouble), row.about_job)
-        return build_verdict(job.key, diagnosis._replace(explanation=explanation), row.of_job)
+        diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), row.about_job)
+        return build_verdict(job.key, diagnosis, row.of_job)
     running = sum(group.running or 0 for group in job.groups)
     diagnosis = find_hindrance(job) or find_failing_task(job, now) or Diagnosis(JobState.RUNNING, mention_queue(job))
-    diagnosis = diagnosis._replace(
-        explanation=join_fragments(diagnosis.explanation, mention_new_version(job, diagnosis.trouble))
-    )
+    diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble))
     return build_verdict(job.key, diagnosis, f"not finished, {running} running", valid_until=next_change(job, now))
 
 

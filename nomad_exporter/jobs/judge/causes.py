@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.jobs.read.model import PlacementReason
+from nomad_exporter.jobs.read.model import Group, PlacementReason
 from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
 
 
@@ -167,6 +167,11 @@ PLACEMENT_CAUSES: Mapping[PlacementReason, Cause] = {
     PlacementReason.NO_NODES: Cause.NO_NODES,
     PlacementReason.UNKNOWN: Cause.UNKNOWN,
 }
+
+
+def placement_cause(group: Group) -> Cause:
+    """Return why Nomad finds no client for the queued allocations of a group."""
+    return PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]
 
 
 def describe_trouble(trouble: Trouble | None) -> str:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from nomad_exporter.jobs.judge.remedy import JobRemedy, advice_for
 from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
+from nomad_exporter.jobs.judge.texts import join_fragments
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
@@ -22,6 +23,10 @@ class Diagnosis(NamedTuple):
     trouble: Trouble | None = None
     advice: str = ""
     """Replaces the advice of the state and of the cause."""
+
+    def adding(self, *fragments: str) -> Diagnosis:
+        """Return the diagnosis with these fragments at the end of its explanation."""
+        return self._replace(explanation=join_fragments(self.explanation, *fragments))
 
 
 def build_verdict(

@@ -35,7 +35,7 @@ def judge_periodic(job: Job, runs: Runs, now: float) -> JobVerdict:
     if verdict is None and due is not None and now >= missed_at:
         verdict = _judge_missed_launch(job, runs, due)
     if verdict is None:
-        verdict = judge_last_result(job, runs, now, _mention_schedule(job, due))
+        verdict = judge_last_result(job, runs, _mention_schedule(job, due))
     valid_until = min(next_change(job, now), missed_at if now < missed_at else math.inf)
     return replace(verdict, due=due, valid_until=valid_until)
 

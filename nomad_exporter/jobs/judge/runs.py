@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 from nomad_exporter.base.text import format_count
 from nomad_exporter.jobs.judge.batch import OUTCOMES, diagnose_ending, find_failing_task, find_hindrance, mention_queue
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.texts import format_time, join_fragments
+from nomad_exporter.jobs.judge.texts import format_time
 from nomad_exporter.jobs.judge.troubles import mention_new_version, next_change
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Ending, Job, Outcome, Runs
@@ -17,17 +18,20 @@ from nomad_exporter.jobs.read.model import Ending, Job, Outcome, Runs
 def judge_parameterized(job: Job, runs: Runs, now: float) -> JobVerdict:
     """Judge a parameterized job that is not stopped."""
     verdict = judge_active_runs(job, runs, now)
-    if verdict:
-        return verdict
-    if runs.is_failing:
-        return judge_last_result(job, runs, now)
-    # Only a few of the active runs are read, so the number of their queued allocations would say nothing.
-    diagnosis = Diagnosis(JobState.PARAMETERIZED, join_fragments(describe_last_result(runs), _mention_active(runs)))
-    return build_verdict(job.key, diagnosis, "parameterized", valid_until=next_change(job, now))
+    if verdict is None and runs.is_failing:
+        verdict = judge_last_result(job, runs)
+    if verdict is None:
+        # Only a few of the active runs are read, so the number of their queued allocations would say nothing.
+        diagnosis = Diagnosis(JobState.PARAMETERIZED, describe_last_result(runs)).adding(_mention_active(runs))
+        verdict = build_verdict(job.key, diagnosis, "parameterized")
+    return replace(verdict, valid_until=next_change(job, now))
 
 
 def judge_active_runs(job: Job, runs: Runs, now: float) -> JobVerdict | None:
-    """Return the verdict about a job whose active runs cannot work, or None if nothing hinders them."""
+    """Return the verdict about a job whose active runs cannot work, or None if nothing hinders them.
+
+    The caller must set the time until which the verdict is valid.
+    """
     if not runs.active:
         return None
     finding = f"{format_count(runs.active, 'run')} waiting"
@@ -38,26 +42,22 @@ def judge_active_runs(job: Job, runs: Runs, now: float) -> JobVerdict | None:
         diagnosis = find_failing_task(job, now)
     if diagnosis is None:
         return None
-    new_version = mention_new_version(job, diagnosis.trouble)
-    explanation = join_fragments(diagnosis.explanation, new_version, mention_failure(runs))
-    diagnosis = diagnosis._replace(explanation=explanation)
-    return build_verdict(job.key, diagnosis, finding, valid_until=next_change(job, now))
+    diagnosis = diagnosis.adding(mention_new_version(job, diagnosis.trouble), mention_failure(runs))
+    return build_verdict(job.key, diagnosis, finding)
 
 
-def judge_last_result(job: Job, runs: Runs, now: float, about_schedule: str = "") -> JobVerdict:
+def judge_last_result(job: Job, runs: Runs, about_schedule: str = "") -> JobVerdict:
     """Return the verdict to which the ended runs lead."""
     result = _last_result(runs)
     diagnosis = diagnose_ending(result[1]) if result else Diagnosis(JobState.SCHEDULED)
-    explanation = join_fragments(
-        diagnosis.explanation,
+    diagnosis = diagnosis.adding(
         mention_new_version(job, diagnosis.trouble),
         _mention_last_success(runs),
         _mention_active(runs),
         mention_queue(job),
         about_schedule,
     )
-    diagnosis = diagnosis._replace(explanation=explanation)
-    return build_verdict(job.key, diagnosis, describe_last_result(runs), valid_until=next_change(job, now))
+    return build_verdict(job.key, diagnosis, describe_last_result(runs))
 
 
 def describe_last_result(runs: Runs) -> str:

@@ -80,12 +80,11 @@ def judge_service(job: Job, now: float) -> JobVerdict:
     starts = failed_starts(job, now)
     case = _Case(job, measure_shortage(job, loops, starts), loops, starts, now)
     diagnosis = _diagnose(case)
-    explanation = join_fragments(diagnosis.explanation, _mention_version(case, diagnosis))
     # A fault such as a failed deployment cannot be ok, so it has its mildest condition if no allocation is missing.
     condition = case.shortage.condition
     verdict = build_verdict(
         job.key,
-        diagnosis._replace(explanation=explanation),
+        diagnosis.adding(_mention_version(case, diagnosis)),
         case.shortage.finding,
         condition=condition if condition in JOB_STATES[diagnosis.state].conditions else None,
         deployment_id=job.deployment.id if job.deployment else "",
@@ -138,8 +137,7 @@ def _disconnected(case: _Case) -> Diagnosis | None:
 def _crash_looping(case: _Case) -> Diagnosis | None:
     if not case.loops:
         return None
-    diagnosis = diagnose_loops(case.loops)
-    return diagnosis._replace(explanation=join_fragments(diagnosis.explanation, _mention_missing_nodes(case.job)))
+    return diagnose_loops(case.loops).adding(_mention_missing_nodes(case.job))
 
 
 def _broken_deployment(case: _Case) -> Diagnosis | None:

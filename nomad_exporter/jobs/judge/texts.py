@@ -6,8 +6,8 @@ import time
 from collections.abc import Sequence
 
 from nomad_exporter.base.text import MAX_KNOWN, format_count, format_list, printable
-from nomad_exporter.jobs.judge.causes import CAUSES, PLACEMENT_CAUSES
-from nomad_exporter.jobs.read.model import Group, Job, PlacementReason
+from nomad_exporter.jobs.judge.causes import CAUSES, placement_cause
+from nomad_exporter.jobs.read.model import Group, Job
 
 
 def format_time(timestamp: float) -> str:
@@ -37,14 +37,14 @@ def name_groups(job: Job, groups: Sequence[Group]) -> str:
 def describe_queued(job: Job, groups: Sequence[Group]) -> str:
     """Say how many allocations of these groups cannot be placed, and why."""
     allocations = format_count(sum(group.queued for group in groups), "allocation")
-    reasons = dict.fromkeys(_placement_cause(job, group) for group in groups)
+    reasons = dict.fromkeys(_describe_lack(job, group) for group in groups)
     return f"{allocations}{name_groups(job, groups)} cannot be placed: {', and '.join(reasons)}"
 
 
-def _placement_cause(job: Job, group: Group) -> str:
+def _describe_lack(job: Job, group: Group) -> str:
     if group.placement_reason is None and not job.has_details:
         return "the reason needs the capability read-job"
-    return CAUSES[PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN]].text
+    return CAUSES[placement_cause(group)].text
 
 
 def describe_disconnected(job: Job, groups: Sequence[Group]) -> str:

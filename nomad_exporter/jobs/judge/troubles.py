@@ -6,12 +6,12 @@ import math
 from collections.abc import Iterable, Mapping
 from itertools import chain
 
-from nomad_exporter.jobs.judge.causes import PLACEMENT_CAUSES, describe_trouble
+from nomad_exporter.jobs.judge.causes import describe_trouble, placement_cause
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
 from nomad_exporter.jobs.read.evidence import PLANNING_GRACE
-from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job, PlacementReason
+from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
 START_PATIENCE: Mapping[Cause, float] = {Cause.TEMPLATE_WAITING: 60.0, Cause.PRESTART_WAITING: 120.0}
@@ -103,7 +103,7 @@ def why_queued(job: Job, queued: list[Group]) -> Trouble:
     if eviction:
         return eviction
     group = next((group for group in queued if group.placement_reason), queued[0])
-    return Trouble(cause=PLACEMENT_CAUSES[group.placement_reason or PlacementReason.UNKNOWN], group=group.name)
+    return Trouble(cause=placement_cause(group), group=group.name)
 
 
 def why_disconnected(disconnected: list[Group]) -> Trouble:

@@ -140,6 +140,10 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
     def is_unhealthy(self) -> bool:
         return self.deployment_status is not None and self.deployment_status.healthy is False
 
+    @property
+    def has_timed_out(self) -> bool:
+        return self.client_description == "allocation exceeded max_run_duration"
+
 
 class _Context(NamedTuple):
     """What is known about the job of an allocation."""
@@ -149,8 +153,6 @@ class _Context(NamedTuple):
 
 
 _BODY = Decoder(list[_Entry])
-
-_TIMED_OUT = "allocation exceeded max_run_duration"
 
 
 def _decode(job: ListedJob, reply: Reply) -> Allocations:
@@ -221,7 +223,7 @@ def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Contex
         is_migrated=entry.desired_transition is not None and bool(entry.desired_transition.migrate),
         is_replacement_planned=entry.desired_status == "run" and bool(entry.followup_eval_id),
         has_finished=_has_finished(entry),
-        has_timed_out=entry.client_description == _TIMED_OUT,
+        has_timed_out=entry.has_timed_out,
         changed=changed,
         modify_index=entry.modify_index,
         tasks=tuple(tasks),
@@ -229,7 +231,7 @@ def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Contex
 
 
 def _has_finished(entry: _Entry) -> bool:
-    if entry.client_status != "complete" or entry.client_description == _TIMED_OUT:
+    if entry.client_status != "complete" or entry.has_timed_out:
         return False
     events_by_task = [state.events or () for state in (entry.task_states or {}).values()]
     if any(map(was_killed, events_by_task)):
