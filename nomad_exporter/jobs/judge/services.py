@@ -154,7 +154,8 @@ def _broken_deployment(case: _Case) -> Diagnosis | None:
 def _not_starting(case: _Case) -> Diagnosis | None:
     troubles = case.failed_starts
     if case.shortage.condition not in RUNS_NOWHERE and _is_rolling_update(case):
-        # The job's own deadlines say how long a new allocation may take. But no deadline brings a missing secret.
+        # In a rolling update, the job's own deadlines say how long a new allocation may take. A template that lacks a
+        # secret is reported anyway, because waiting longer does not help.
         troubles = [trouble for trouble in troubles if trouble.cause is Cause.TEMPLATE_WAITING]
     trouble = most_telling(troubles)
     if trouble is None:

@@ -15,13 +15,13 @@ from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
 START_PATIENCE: Mapping[Cause, float] = {Cause.TEMPLATE_WAITING: 60.0, Cause.PRESTART_WAITING: 120.0}
-"""The seconds without a step after which an allocation does not start, by what the allocation waits for."""
+"""For how many seconds an allocation may wait for a template or a prestart task before it counts as not starting."""
 
 DEFAULT_START_PATIENCE = 300.0
-"""The same for any other wait, such as a download. This is Nomad's default ``healthy_deadline``."""
+"""For how many seconds an allocation may wait for anything else. This is Nomad's default ``healthy_deadline``."""
 
 NEW_VERSION_SECONDS = 600.0
-"""A version that was submitted at most so long before a trouble began is mentioned."""
+"""If a task begins to fail within so many seconds of a new version, the message mentions that version."""
 
 
 def troubles_of(job: Job, groups: Iterable[Group]) -> list[Trouble]:
@@ -48,7 +48,8 @@ def crash_loops(job: Job, now: float) -> list[Trouble]:
 
 def diagnose_loops(loops: list[Trouble]) -> Diagnosis:
     """Return the state and the cause of a job with these crash loops."""
-    # No time can decide, because Nomad forgets old events. Two loops would then take turns as the cause.
+    # The loop is chosen by its names, and not by its age. Nomad forgets old events, so the known beginning of a loop
+    # moves with each crash, and two loops would take turns as the cause.
     trouble = min(loops, key=lambda loop: (loop.cause is Cause.UNKNOWN, loop.group, loop.task, loop.cause))
     subject = "crash loop of a canary" if trouble.is_canary else "crash loop"
     cause = describe_trouble(trouble)
@@ -61,7 +62,10 @@ def failed_starts(job: Job, now: float) -> list[Trouble]:
 
 
 def is_replacement_near(job: Job, loops: list[Trouble], now: float) -> bool:
-    """Return whether a job that seems dead may go on. Nomad calls it dead until it has planned a replacement."""
+    """Return whether a job that Nomad calls dead may still get a replacement for a failed allocation.
+
+    Nomad calls a job dead from the failure of its last allocation until the replacement is planned.
+    """
     is_planned = any(now < _status_expected_by(trouble) for group in job.groups for trouble in group.troubles)
     return is_planned or any(loop.phase is Phase.GONE for loop in loops)
 
@@ -97,7 +101,8 @@ def _how_telling(trouble: Trouble) -> tuple[bool, float, str, str]:
 
 def why_queued(job: Job, queued: list[Group]) -> Trouble:
     """Return the cause for which these groups wait for a client: what has evicted them, or else what is lacking."""
-    # An allocation on each node is not moved elsewhere, so the end of one node explains no queue on another.
+    # Nomad does not move the allocations of system and sysbatch jobs to other nodes. So the drain or the loss of one
+    # node cannot be the reason why an allocation is queued on another node.
     evictions = {Cause.PREEMPTED} if job.type in ("system", "sysbatch") else EVICTIONS
     eviction = most_telling(trouble for trouble in troubles_of(job, queued) if trouble.cause in evictions)
     if eviction:

@@ -194,7 +194,7 @@ def _with_failures(
         loop_until = min(loop_until, allocation.changed + PLANNING_GRACE) if may_be_replaced else 0.0
     began = task.streak.first_failure
     if allocation.is_unhealthy:
-        # The first failures may have left the events, but an allocation that was never healthy has failed from birth.
+        # Nomad may have dropped the first failures. An allocation that never became healthy has failed from its start.
         began = min(began, allocation.origin.created)
     return replace(
         trouble,

@@ -95,7 +95,10 @@ def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
 
 
 def _is_eligible(allocation: Allocation, answers: Answers) -> bool:
-    """Return whether the node of an allocation can get allocations. Without a list of nodes, only a drain denies it."""
+    """Return whether the node of an allocation can get allocations.
+
+    Without a list of nodes, a node counts as eligible unless a drain has stopped the allocation.
+    """
     if answers.eligible_nodes is None:
         return not allocation.is_migrated
     # The list of nodes may have been read before the drain began.

@@ -69,7 +69,7 @@ class JobReader:
         return failures[0]
 
     def _with_nodes(self, agent: Snapshot, jobs: Jobs, deadline: Instant) -> Jobs:
-        """Return the jobs as the exporter sees them, which knows the eligible nodes. Few jobs need that request."""
+        """Read the nodes and then the jobs again, if the verdict about a job depends on which nodes are eligible."""
         if not any(map(_depends_on_nodes, jobs.by_key.values())):
             return jobs
         session = Session(self.connect(agent.agent).get, self.clock, min(READ_SECONDS, deadline.since(self.clock())))

@@ -56,7 +56,7 @@ class Task(Struct, frozen=True, kw_only=True, gc=False):
 
 
 class Allocation(Struct, frozen=True, kw_only=True, gc=False):
-    """An allocation that should run, or the last allocation in a place that nothing has filled since."""
+    """An allocation that should run, or one that has ended and has not been replaced."""
 
     origin: Origin
     group: str

@@ -67,9 +67,9 @@ class Past(NamedTuple):
     restarts: int
     """All restarts of the task, including those whose events are gone."""
     is_batch: bool
-    """Whether the task is meant to end, so that no time of running is a success."""
+    """Whether the task belongs to a batch job. Its earlier failures count however long it has run since."""
     waits_since: float | None
-    """A time since which the task has been pending at least. None if it is not pending."""
+    """When the allocation last changed, if the task is pending. Otherwise None."""
 
 
 class History(NamedTuple):
@@ -100,7 +100,7 @@ _SIGNS = (
     _Sign("Setup Failure", "", Cause.SETUP),
     _Sign("Task hook failed", "", Cause.SETUP),
 )
-"""The first sign that matches wins. All come before the exit of the task, which they can bring about."""
+"""The first sign that matches names the cause. A sign outranks the task's exit code, which may be only its effect."""
 
 _DEPENDENCIES: Mapping[str, str] = {
     "Missing: nomad.var": "a Nomad variable",
@@ -171,7 +171,10 @@ def _attempts(events: Sequence[Event], waits_since: float | None) -> Iterator[_A
 
 
 def _after_failure(earlier: Streak | None, attempt: _Attempt, past: Past, *, follows_restart: bool) -> Streak:
-    """Return the streak after a failed attempt. ``follows_restart`` says that a restart has left the events."""
+    """Return the streak after a failed attempt.
+
+    ``follows_restart`` says that the task was restarted before this attempt, and that Nomad has dropped that event.
+    """
     cause, detail = _classify(attempt.events)
     first = Streak(
         cause=cause,
