@@ -16,6 +16,7 @@ from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.jobs import JOB_LABELS, job_metrics
 from nomad_exporter.metrics.families.polls import OMITTED_FAMILIES
+from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nodes.subject import NODES
@@ -53,6 +54,7 @@ _NOT_ABOUT_AN_AGENT = (
     *DISCOVERY,
     OMITTED_FAMILIES,
     OMITTED_TARGETS,
+    PROBLEMS,
     *(family for metrics in _SUBJECT_METRICS for family in metrics.region_families),
 )
 

@@ -20,6 +20,7 @@ from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit, warn_o
 from nomad_exporter.base import logs
 from nomad_exporter.changes.limits import BURST_SECONDS
 from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.conclusions.watch import CHECK_SECONDS, Watch
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
@@ -101,6 +102,7 @@ class Exporter:
         self._regions = RegionStore(render_listing)
         self._change_log = ChangeLog(self._clock)
         self._watch = Watch(self._change_log, lambda: self.site, self._clock, self._hasten_verdicts)
+        self._sightings = Sightings()
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -304,6 +306,7 @@ class Exporter:
             recent_events=self._change_log.recent_events,
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
+            sightings=self._sightings,
             own_agent=config.own_agent,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )

@@ -57,7 +57,7 @@ def subjects(
         timeout=config.jobs.timeout,
         max_age=config.jobs.max_age,
         metrics=job_metrics(config.jobs.meta_keys),
-        judge=partial(judge_jobs, config.jobs.critical),
+        judge=partial(judge_jobs, config.jobs.critical, muted=config.jobs.muted),
     )
     return [nodes, jobs]
 

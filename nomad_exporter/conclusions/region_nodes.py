@@ -26,6 +26,9 @@ class NodesGap(NamedTuple):
     outdated: JudgedNodes | None = None
     """The nodes of the last list, if there was one."""
 
+    read_at: float = 0.0
+    """The Unix time of that list."""
+
 
 RegionNodes = Mapping[RegionKey, JudgedNodes | NodesGap]
 """The judged nodes of each region, or why there are none."""
@@ -46,4 +49,7 @@ def _explain_gap(known: Knowledge, region: RegionKey) -> NodesGap:
     # A token that stops working after a read is a fault, and does not mean that nodes are not monitored.
     if denials and listing is None:
         return NodesGap(is_monitored=False, failure=denials[0])
-    return NodesGap(failure=next(iter(failures), None), outdated=listing.judgement if listing else None)
+    failure = next(iter(failures), None)
+    if listing is None:
+        return NodesGap(failure=failure)
+    return NodesGap(failure=failure, outdated=listing.judgement, read_at=listing.answered.wall)

@@ -79,7 +79,12 @@ class Situation:
 
 def whole_situation(known: Knowledge, now: Instant) -> Situation:
     """Return the situation of all clusters. A cluster has a state only once all its agents have been polled."""
-    situation = _of_agents_alone(known, known.store.entries(), now)
+    return situation_of_fleet(known, evaluate_agents(known, known.store.entries(), now), now)
+
+
+def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
+    """Return the same as ``whole_situation``, given the evaluations of all agents."""
+    situation = _of_agents_alone(known, agents, now)
     clusters = evaluate_clusters(known, situation.agents_in_service, now)
     return replace(
         situation,
@@ -93,7 +98,7 @@ def whole_situation(known: Knowledge, now: Instant) -> Situation:
 
 def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:
     """Return the situation of some agents and of their nodes. Beside these agents, only servers are evaluated."""
-    situation = _of_agents_alone(known, entries, now)
+    situation = _of_agents_alone(known, evaluate_agents(known, entries, now), now)
     snapshots = [evaluation.snapshot for evaluation in situation.agents]
     cluster_names = {snapshot.agent.cluster for snapshot in snapshots}
     fleet = [entry.snapshot for entry in known.store.entries() if entry.snapshot.agent.cluster in cluster_names]
@@ -107,8 +112,7 @@ def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: In
     )
 
 
-def _of_agents_alone(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:
-    agents = evaluate_agents(known, entries, now)
+def _of_agents_alone(known: Knowledge, agents: Sequence[Evaluation], now: Instant) -> Situation:
     silent_clients = find_silent_clients(agents, known.nodes(now), now)
     return Situation(now=now, agents=agents, silent_clients=silent_clients, fleet_state=known.fleet_state())
 

@@ -45,6 +45,8 @@ class JobsConfig:
     """The keys of a job's ``meta`` that become labels. No two keys give the same label."""
     critical: tuple[str, ...] = ()
     """Shell patterns over ``namespace/ID`` that select the critical jobs."""
+    muted: tuple[str, ...] = ()
+    """Such patterns for the jobs that raise no alerts."""
 
 
 def build_jobs_config(
@@ -62,6 +64,7 @@ def build_jobs_config(
         max_age=max(interval * MAX_AGE_INTERVALS, poll.max_age),
         meta_keys=_meta_keys(settings),
         critical=tuple(dict.fromkeys(settings.critical_jobs)),
+        muted=tuple(dict.fromkeys(settings.muted_jobs)),
     )
 
 

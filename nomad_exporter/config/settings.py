@@ -348,6 +348,13 @@ class Settings:
         metavar="PATTERN",
         has_check_flag=False,
     )
+    muted_jobs: tuple[str, ...] = _repeated(
+        "verdict.muted-jobs",
+        "Shell pattern of namespace/ID for jobs without any alerts; repeatable.",
+        parsers.job_pattern,
+        metavar="PATTERN",
+        has_check_flag=False,
+    )
     listen: tuple[Listen, ...] = _repeated(
         "web.listen-address",
         "Address to listen on, host:port or unix:path; repeatable.",

@@ -140,7 +140,7 @@ def about_unused_job_settings(settings: Settings, jobs: JobsConfig, raw: RawSett
     """Yield a warning for each setting about jobs if no jobs are read, unless the user has switched them off."""
     if jobs.clusters or jobs.is_switched_off:
         return
-    for field in ("jobs_interval", "jobs_meta", "critical_jobs"):
+    for field in ("jobs_interval", "jobs_meta", "critical_jobs", "muted_jobs"):
         if getattr(settings, field):
             problem = ConfigError(field, "has no effect, because jobs are not monitored; set {}", "jobs")
             yield str(locate(problem, raw, file))

@@ -1,4 +1,4 @@
-"""The catalogue of the families about agents, clusters and discovery.
+"""The catalogue of the families about agents, clusters, discovery and problems.
 
 The families about what is read from a region, such as its nodes, are in the ``SubjectMetrics`` of that subject.
 """
@@ -11,6 +11,7 @@ from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
+from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import VERDICTS
 from nomad_exporter.metrics.family import Family
@@ -27,6 +28,7 @@ CATALOGUE: tuple[tuple[Family[Any], ...], ...] = (
     (OMITTED_FAMILIES,),
     DISCOVERY,
     (OMITTED_TARGETS,),
+    (PROBLEMS,),
 )
 """The tables of families, in the order of the exposition."""
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.problems.findings import Finding
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.compression import Part
@@ -16,6 +17,7 @@ from nomad_exporter.metrics.families import ANSWERS
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
 from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_FAMILIES, POLLS
+from nomad_exporter.metrics.families.problems import PROBLEMS, problem_lines
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
 from nomad_exporter.metrics.family import Family, Header, Lifetime, T
@@ -87,6 +89,11 @@ def render_discovery(discoveries: Sequence[Discovery], entries: Sequence[Entry[R
     omitted_targets = render_family(OMITTED_TARGETS, [entry.snapshot for entry in entries], "")
     sections.append((headers[OMITTED_TARGETS.name], [omitted_targets]))
     return _join(sections)
+
+
+def render_problems(findings: Sequence[Finding], format: Format) -> bytes:
+    """Render the series of the problems."""
+    return _join([(_HEADERS[format][PROBLEMS.name], [problem_lines(findings)])])
 
 
 def _join(sections: Iterable[_Section]) -> bytes:

@@ -7,9 +7,12 @@ from functools import lru_cache
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.findings import to_findings
+from nomad_exporter.conclusions.situation import situation_of_fleet
 from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
-from nomad_exporter.metrics.page import render_discovery, render_page, render_regions
+from nomad_exporter.metrics.page import render_discovery, render_page, render_problems, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.verdicts.cluster import ClusterState
@@ -21,7 +24,7 @@ MAX_CHOICES = 50
 
 
 def scrape(site: Site, request: Request, now: Instant) -> Response:
-    """Return the series of all agents, of their clusters and of the exporter.
+    """Return the series of all agents, of their clusters, of the problems and of the exporter.
 
     With ``?agent=NAME``, return only the series of the named agents.
     """
@@ -34,10 +37,12 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         parts = [render_page(entries, evaluations, [], now, max_age, exposition_format)]
     else:
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
+        problems = find_problems(situation_of_fleet(site, evaluations, now))
         parts = [
             render_page(entries, evaluations, clusters, now, max_age, exposition_format),
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
+            render_problems(to_findings(problems, site.sightings, now), exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
     parts.append(exposition_format.trailer)

@@ -31,6 +31,7 @@ DEFAULTS: dict[str, Any] = {
     "max_apply_lag": 1000,
     "trust_gossip": False,
     "critical_jobs": (),
+    "muted_jobs": (),
     "listen": (Listen("", 9441),),
     "probe_listen": (),
     "probe_details": False,

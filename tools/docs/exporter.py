@@ -8,6 +8,7 @@ from itertools import groupby
 from typing import Any
 
 from nomad_exporter.cli import entry
+from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.jobs.judge.causes import CAUSES
 from nomad_exporter.jobs.judge.states import JOB_STATES
@@ -78,6 +79,23 @@ def metrics() -> str:
     sections = [(heading, format_table(head, rows)) for heading, rows in groups.items() if rows]
     own = format_table(("Metric", "Type", "Labels", "Meaning"), _own_metrics())
     return format_sections([*sections, ("Exporter", own)])
+
+
+_NEVER_CONFIRMED = (Kind.TOKEN_EXCESS, Kind.JOB_DEPLOYING, *NOT_MONITORED)
+
+
+def exported_kinds() -> list[Kind]:
+    """Return the kinds of problems that can have a series."""
+    return [kind for kind in Kind if kind not in _NEVER_CONFIRMED]
+
+
+def problem_kinds() -> str:
+    """Return the table of these kinds."""
+    rows = [
+        (f"`{kind.label}`", kind.value.of_one.format(names="NAME", regions="REGION", place=""))
+        for kind in exported_kinds()
+    ]
+    return format_table(("`kind`", "Title"), rows)
 
 
 def _origin(family: Family[Any]) -> str:

@@ -16,6 +16,7 @@ from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.conclusions.events import CLUSTER_EVENT, VERDICT_KINDS
+from nomad_exporter.conclusions.problems.faults import Fault
 from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
@@ -44,7 +45,7 @@ from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels
 from tools.dashboards.generate import BOARDS
-from tools.docs.exporter import own_metrics
+from tools.docs.exporter import exported_kinds, own_metrics
 from tools.docs.generate import documented_values
 from tools.rules import load_alerts, load_rules
 
@@ -172,6 +173,10 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_job_state{condition="*"}': Condition,
     'nomad_job_state{state="*"}': JobState,
     'nomad_node_status{status="*"}': NODE_STATUSES,
+    'nomad_problem_start_timestamp_seconds{confirmed="*"}': ("true", "false"),
+    'nomad_problem_start_timestamp_seconds{kind="*"}': [kind.label for kind in exported_kinds()],
+    'nomad_problem_start_timestamp_seconds{nomad_fault="*"}': Fault,
+    'nomad_problem_start_timestamp_seconds{severity="*"}': ("critical", "warning"),
     "/health/jobs details.not_checked: [*]": Aspect,
     "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),
     "details.basis: *": EvidenceSource,

@@ -3,26 +3,47 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
-from typing import NamedTuple
+from dataclasses import dataclass, replace
+from functools import cached_property
 
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.jobs.read.model import PlacementReason
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.reasons import VerdictReason
 
+NOTICE_SECONDS = 120.0
+"""How long after the loss of an allocation the list of nodes may first show the loss of its node."""
 
-class _Suspects(NamedTuple):
-    """The situation, and its problems by their kind, region and name."""
+
+@dataclass(frozen=True)
+class _Suspects:
+    """The situation, and its problems."""
 
     situation: Situation
-    problems: Mapping[tuple[Kind, RegionKey, str], Problem]
+    problems: Sequence[Problem]
+
+    @cached_property
+    def by_name(self) -> Mapping[tuple[Kind, RegionKey, str], Problem]:
+        """The problems by their kind, region and name."""
+        return {(each.kind, each.region, each.name): each for each in self.problems}
+
+    @cached_property
+    def by_node(self) -> Mapping[tuple[Kind, str], Problem]:
+        """The problems of nodes, by their kind and the node's ID."""
+        return {(each.kind, each.about.node.id): each for each in self.problems if each.about.node}
+
+    @cached_property
+    def by_driver(self) -> Mapping[tuple[RegionKey, str], Problem]:
+        """The first problem of each unhealthy driver, by the region and the driver's name."""
+        return {(each.region, each.about.driver): each for each in reversed(self.problems) if each.about.driver}
 
     def find(self, kinds: Iterable[Kind], region: RegionKey, name: str = "") -> Problem | None:
         """Return the problem of a region, an agent or a node that has the first of these kinds."""
-        candidates = (self.problems.get((kind, region, name)) for kind in kinds)
+        candidates = (self.by_name.get((kind, region, name)) for kind in kinds)
         return next(filter(None, candidates), None)
 
     def cluster_of(self, problem: Problem) -> ClusterState:
@@ -45,10 +66,11 @@ def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Pr
     """Return the problems in the same order, each with its cause if there is evidence for one."""
     connected = list(problems)
     for effects, find_cause in _RULES:
-        suspects = _Suspects(situation, {(each.kind, each.region, each.name): each for each in connected})
+        suspects = _Suspects(situation, tuple(connected))
         for position, problem in enumerate(connected):
-            if problem.kind in effects:
-                connected[position] = replace(problem, cause=find_cause(problem, suspects))
+            cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
+            if cause:
+                connected[position] = replace(problem, cause=cause)
     return connected
 
 
@@ -93,9 +115,51 @@ def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
     return suspects.find([Kind.NODE_LOST, Kind.NODE_DISCONNECTED], client.region, client.judged.node.name)
 
 
+def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the node with which an allocation of a job was lost or disconnected."""
+    trouble = problem.about.job.verdict.trouble if problem.about.job else None
+    if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
+        return None
+    for kind in (Kind.NODE_LOST, Kind.NODE_DISCONNECTED):
+        node = suspects.by_node.get((kind, trouble.origin.node_id))
+        # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
+        if node and node.since and (not node.since.is_exact or node.since.time <= trouble.began + NOTICE_SECONDS):
+            return node
+    return None
+
+
+def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a driver that cannot start the tasks of a job, or without which the job finds no client."""
+    judged = problem.about.job
+    trouble = judged.verdict.trouble if judged else None
+    if judged is None or trouble is None:
+        return None
+    if trouble.cause in (Cause.DRIVER, Cause.IMAGE):
+        return suspects.by_node.get((Kind.DRIVER_UNHEALTHY, trouble.origin.node_id))
+    queued = [group for group in judged.job.groups if group.placement_reason is PlacementReason.DRIVER]
+    candidates = (suspects.by_driver.get((problem.region, driver)) for group in queued for driver in group.drivers)
+    return next(filter(None, candidates), None)
+
+
+_BROKEN_JOBS = frozenset(
+    {
+        Kind.JOB_DOWN,
+        Kind.JOB_STARTING,
+        Kind.JOB_DEGRADED,
+        Kind.DEPLOYMENT_FAILING,
+        Kind.DEPLOYMENT_STUCK,
+        Kind.JOB_UNPLACEABLE,
+        Kind.BATCH_JOB_FAILED,
+        Kind.PERIODIC_JOB_FAILED,
+        Kind.JOB_FAULTY,
+    }
+)
+
 _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
     (frozenset({*_OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
     (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
+    (_BROKEN_JOBS, _node_of_lost_allocation),
+    (_BROKEN_JOBS, _unhealthy_driver),
 )
 """Kinds of effects, and what finds their cause. A kind gets its own cause before a later rule makes it a cause."""

@@ -8,6 +8,7 @@ from nomad_exporter.conclusions.problems.causes import connect_causes
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.of_agents import problems_of_agents
 from nomad_exporter.conclusions.problems.of_clusters import problems_of_clusters
+from nomad_exporter.conclusions.problems.of_critical_jobs import problems_of_critical_jobs
 from nomad_exporter.conclusions.problems.of_exporter import problems_of_exporter
 from nomad_exporter.conclusions.problems.of_jobs import problems_of_jobs
 from nomad_exporter.conclusions.problems.of_nodes import problems_of_nodes
@@ -18,6 +19,7 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_clusters,
     problems_of_agents,
     problems_of_nodes,
+    problems_of_critical_jobs,
     problems_of_jobs,
     problems_of_exporter,
 )

@@ -74,9 +74,28 @@ class Kind(Enum):
         _UNKNOWN, "node {names} has an unknown status{place}", "{count} nodes have an unknown status{place}"
     )
 
+    SCHEDULING_STALLED = KindRow(_WARNING, "work waits for the scheduler of {regions}")
+
+    CRITICAL_JOB_STOPPED = KindRow(
+        _CRITICAL, "the critical job {names} does not run{place}", "the critical jobs {names} do not run{place}"
+    )
     JOB_DOWN = KindRow(_CRITICAL, "job {names} is down{place}", "jobs {names} are down{place}")
     JOB_STARTING = KindRow(_WARNING, "job {names} does not run yet{place}", "{count} jobs do not run yet{place}")
     JOB_DEGRADED = KindRow(_WARNING, "job {names} is degraded{place}", "{count} jobs are degraded{place}")
+    DEPLOYMENT_FAILING = KindRow(
+        _WARNING, "the deployment of {names} fails{place}", "the deployments of {count} jobs fail{place}"
+    )
+    DEPLOYMENT_STUCK = KindRow(
+        _WARNING, "the deployment of {names} is stuck{place}", "the deployments of {count} jobs are stuck{place}"
+    )
+    JOB_UNPLACEABLE = KindRow(_WARNING, "job {names} finds no client{place}", "{count} jobs find no client{place}")
+    BATCH_JOB_FAILED = KindRow(_WARNING, "job {names} has failed{place}", "{count} jobs have failed{place}")
+    PERIODIC_JOB_FAILED = KindRow(
+        _WARNING, "the periodic job {names} has failed{place}", "{count} periodic jobs have failed{place}"
+    )
+    PERIODIC_JOB_OVERDUE = KindRow(
+        _WARNING, "the periodic job {names} is overdue{place}", "{count} periodic jobs are overdue{place}"
+    )
     JOB_FAULTY = KindRow(_WARNING, "job {names} needs attention{place}", "{count} jobs need attention{place}")
 
     DISCOVERY_FAILING = KindRow(_WARNING, "discovery may miss agents of {regions}")
@@ -100,6 +119,11 @@ class Kind(Enum):
 
     NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
     JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")
+
+    @property
+    def label(self) -> str:
+        """The value of the label ``kind``."""
+        return self.name.lower()
 
 
 NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED)

@@ -6,19 +6,23 @@ from collections.abc import Iterator, Mapping
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, since_instant, since_last_change
+from nomad_exporter.conclusions.problems.problem import About, Problem, since_instant, since_last_change
 from nomad_exporter.conclusions.silent_clients import Silence
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.nomad.sources import HEALTH
+from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.verdicts.cluster import cluster_verdict
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, poll_reason
 
 _SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
+
+_MAY_LOSE_ANOTHER = "the cluster can lose one more server at this moment. Ask /health/quorum before you stop one."
+_MAY_LOSE_NONE = "no other server may stop."
 
 
 def problems_of_agents(situation: Situation) -> Iterator[Problem]:
@@ -64,16 +68,30 @@ def _verdict_problem(
     if reason is VerdictReason.POLL_ERROR and failures:
         reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
 
+    region = _region_of(snapshot, situation)
     return Problem(
         kind=kind,
         own_severity=Severity.CRITICAL if are_all_dead else None,
-        region=_region_of(snapshot, situation),
+        region=region,
         name=snapshot.agent.name,
+        about=_about(snapshot),
         since=since,
         message=verdict.message,
+        details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
     )
+
+
+def _about(snapshot: Snapshot) -> About:
+    answer = snapshot[SELF].answer
+    return About(member=answer.name if answer else "", is_only_client=snapshot.known_roles == {Role.CLIENT})
+
+
+def _tell_tolerance(region: RegionKey, situation: Situation) -> str:
+    """Say whether another server of a region may stop. Without evidence, none may."""
+    is_tolerant = any(cluster.key == region and cluster_verdict(cluster).ok for cluster in situation.clusters)
+    return _MAY_LOSE_ANOTHER if is_tolerant else _MAY_LOSE_NONE
 
 
 def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
@@ -102,6 +120,7 @@ def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situa
         kind=Kind.POLL_FAILING,
         region=_region_of(snapshot, situation),
         name=snapshot.agent.name,
+        about=_about(snapshot),
         message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
         remedy=Remedy(failure_remedy(failure)),
         reason=failure.reason,

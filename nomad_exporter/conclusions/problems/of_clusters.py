@@ -40,6 +40,7 @@ def problems_of_clusters(situation: Situation) -> Iterator[Problem]:
             region=cluster.key,
             since=since_last_change(situation.timeline_of_cluster(cluster), situation.now),
             message=verdict.message,
+            details=verdict.message,
             remedy=remedy,
             reason=None if verdict.ok else verdict.reason,
         )

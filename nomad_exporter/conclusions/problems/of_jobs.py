@@ -6,25 +6,46 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
+from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_last_seen
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
-from nomad_exporter.jobs.read.model import Capability, Jobs
+from nomad_exporter.jobs.read.model import Capability, Deployment, JobKind, Jobs
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.verdict import in_brackets
 
-_FAULTS: Mapping[Condition, Kind] = {
+PROMOTION_SECONDS = 3600.0
+"""How long healthy canaries may wait for their promotion until they count as forgotten."""
+
+_BY_CONDITION: Mapping[Condition, Kind] = {
     Condition.DOWN: Kind.JOB_DOWN,
     Condition.STARTING: Kind.JOB_STARTING,
     Condition.DEGRADED: Kind.JOB_DEGRADED,
     Condition.FAULTY: Kind.JOB_FAULTY,
     Condition.UNKNOWN: Kind.JOB_UNREAD,
 }
+
+_BROKEN_DEPLOYMENTS: Mapping[JobState, Kind] = {
+    JobState.DEPLOYMENT_FAILED: Kind.DEPLOYMENT_FAILING,
+    JobState.UNHEALTHY: Kind.DEPLOYMENT_FAILING,
+    JobState.DEPLOYMENT_STUCK: Kind.DEPLOYMENT_STUCK,
+}
+
+_FAULTY_STATES: Mapping[JobState, Kind] = {
+    **_BROKEN_DEPLOYMENTS,
+    JobState.UNPLACEABLE: Kind.JOB_UNPLACEABLE,
+    JobState.FAILED: Kind.BATCH_JOB_FAILED,
+    JobState.INTERRUPTED: Kind.BATCH_JOB_FAILED,
+    JobState.OVERDUE: Kind.PERIODIC_JOB_OVERDUE,
+    JobState.RUN_HANGS: Kind.PERIODIC_JOB_OVERDUE,
+}
+"""The kinds of the jobs that lack no allocation."""
 
 _DEPLOYMENTS: Mapping[JobState, Kind] = {
     JobState.AWAITING_PROMOTION: Kind.DEPLOYMENT_WAITS,
@@ -58,50 +79,107 @@ _LOSSES: Mapping[Capability, _Loss] = {
 }
 
 
+class _Read(NamedTuple):
+    """A read of the jobs of a region."""
+
+    region: RegionKey
+    time: float
+    """When the read took place, as a Unix time."""
+
+    valid_until: float
+    """The present time, or the time of the read if that is out of date."""
+
+    is_autoscaled: bool
+
+
 def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the jobs of all regions. The jobs of ``--verdict.critical-jobs`` come first."""
-    jobs: list[tuple[RegionKey, JudgedJob]] = []
+    jobs: list[tuple[_Read, JudgedJob]] = []
     for entry in situation.jobs:
+        read = _describe_read(entry, situation)
         known = entry.known
         if isinstance(known, JudgedJobs):
             yield from _what_is_unread(entry.region, known.jobs)
-            jobs += [(entry.region, judged) for judged in known.not_ok]
-            yield from _deployments(entry.region, known)
+            jobs += [(read, judged) for judged in known.not_ok]
+            yield from _deployments(read, known)
         else:
             yield _gap_problem(entry.region, known)
         if entry.outdated:
-            yield from as_last_seen(_fault(entry.region, judged) for judged in entry.outdated.not_ok)
+            yield from as_last_seen(_fault(read, judged) for judged in entry.outdated.not_ok)
+            yield from as_last_seen(_deployments(read, entry.outdated))
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
-    for region, judged in jobs:
-        yield _fault(region, judged)
+    for read, judged in jobs:
+        yield _fault(read, judged)
 
 
-def _fault(region: RegionKey, judged: JudgedJob) -> Problem:
+def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
+    now = situation.now.wall
+    read_at = now - (entry.age or 0.0)
+    nodes = situation.nodes.get(entry.region)
+    last_nodes = nodes if nodes is None or isinstance(nodes, JudgedNodes) else nodes.outdated
+    is_autoscaled = last_nodes is not None and bool(last_nodes.autoscaled_groups)
+    return _Read(entry.region, read_at, read_at if entry.outdated else now, is_autoscaled)
+
+
+def _fault(read: _Read, judged: JudgedJob) -> Problem:
+    kind = _find_kind(judged)
     since = Since(judged.since, is_exact=not judged.is_since_first_read)
-    return _job_problem(_FAULTS[judged.verdict.condition], region, judged, since)
+    is_certain = None if kind is Kind.JOB_UNREAD else _is_confirmed(read, judged)
+    return _job_problem(kind, read.region, judged, since, is_certain)
 
 
-def _deployments(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
+def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:
+    return is_confirmed(judged, read.time, read.valid_until, is_autoscaled=read.is_autoscaled)
+
+
+def _find_kind(judged: JudgedJob) -> Kind:
+    """Return a kind that stays the same while the states of one fault follow each other."""
+    verdict = judged.verdict
+    if judged.has_stayed_down:
+        return Kind.JOB_DOWN
+    has_failing_task = verdict.trouble is not None and bool(verdict.trouble.task)
+    # A failing task has made the job degraded long before Nomad gives up the deployment.
+    if verdict.condition is Condition.DEGRADED and not has_failing_task:
+        return _BROKEN_DEPLOYMENTS.get(verdict.state, Kind.JOB_DEGRADED)
+    if verdict.condition is not Condition.FAULTY:
+        return _BY_CONDITION[verdict.condition]
+    if judged.job.deployment and verdict.state in (JobState.CRASH_LOOPING, JobState.NOT_STARTING):
+        return Kind.DEPLOYMENT_FAILING
+    kind = _FAULTY_STATES.get(verdict.state, Kind.JOB_FAULTY)
+    if kind is Kind.BATCH_JOB_FAILED and judged.job.kind is JobKind.PERIODIC:
+        return Kind.PERIODIC_JOB_FAILED
+    return kind
+
+
+def _deployments(read: _Read, known: JudgedJobs) -> Iterator[Problem]:
     for judged in known.tally.with_deployment:
         kind = _DEPLOYMENTS.get(judged.verdict.state)
         deployment = judged.job.deployment
         if kind and deployment:
             # The job may have been ok for months, so only the deployment has an age that tells something.
-            yield _job_problem(kind, region, judged, Since(deployment.last_change, is_exact=False))
+            since = Since(deployment.last_change, is_exact=False)
+            is_certain = _is_confirmed(read, judged) or _is_forgotten(read, judged, deployment)
+            yield _job_problem(kind, read.region, judged, since, is_certain)
 
 
-def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since) -> Problem:
-    message = f"{judged.verdict.summary}."
-    if judged.is_critical:
-        message += " This is a critical job."
+def _is_forgotten(read: _Read, judged: JudgedJob, deployment: Deployment) -> bool:
+    is_waiting = judged.verdict.state is JobState.AWAITING_PROMOTION
+    return is_waiting and read.time - deployment.last_change >= PROMOTION_SECONDS
+
+
+def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since, is_certain: bool | None) -> Problem:
+    details = f"{judged.verdict.summary}."
     return Problem(
         kind=kind,
         region=region,
         name=str(judged.job.key),
+        about=About(job_key=judged.job.key, job=judged, is_muted=judged.is_muted),
         since=since,
-        message=message,
+        message=f"{details} This is a critical job." if judged.is_critical else details,
+        details=details,
         remedy=judged.verdict.remedy_in(region.name),
+        is_confirmed=is_certain,
     )
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
+from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_last_seen
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.nodes.judge.conditions import MAINTENANCE, MISSING, RUNNING, NodeCondition
@@ -27,6 +27,17 @@ MAINTENANCE_SHARE = 0.5
 
 OUTAGE_SHARE = 0.5
 """The share of lost and disconnected nodes above which they are critical, as in ``NomadClientsNotReady``."""
+
+REBOOT_SECONDS = 180.0
+"""How long a node may be missing until that is confirmed. The servers notice a loss only after some 20 seconds."""
+
+REPLACEMENT_SECONDS = 600.0
+"""The same for a node in whose group other nodes were replaced. An autoscaler needs longer than a reboot."""
+
+_DETAILS: Mapping[NodeCondition, str] = {
+    NodeCondition.LOST: "it is down, and was neither drained nor replaced.",
+    NodeCondition.DISCONNECTED: "Nomad does not know whether its allocations still run.",
+}
 
 _KINDS: Mapping[NodeCondition, Kind] = {
     NodeCondition.LOST: Kind.NODE_LOST,
@@ -56,15 +67,15 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the nodes of each region. The newest fault and the oldest maintenance come first."""
     for region, known in situation.nodes.items():
         if isinstance(known, JudgedNodes):
-            yield from _problems_of_list(region, known, situation)
+            yield from _problems_of_list(region, known, situation, situation.now.wall)
             continue
         if known.outdated:
-            yield from as_last_seen(_problems_of_list(region, known.outdated, situation))
+            yield from as_last_seen(_problems_of_list(region, known.outdated, situation, known.read_at))
         if situation.node_ids is None:
             yield _gap_problem(region, known)
 
 
-def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation) -> Iterator[Problem]:
+def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation, read_at: float) -> Iterator[Problem]:
     escalations = _find_escalations(nodes, situation.now) if situation.node_ids is None else {}
     for judged in sorted(filter(situation.has_node, nodes.with_condition(*_KINDS)), key=_interest):
         message = _with_placement(describe_node(judged), judged.node)
@@ -73,20 +84,31 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             kind=_KINDS[judged.condition],
             region=region,
             name=judged.node.name,
+            about=About(node=judged.node),
             since=Since(judged.since, judged.is_since_exact),
             message=f"{message} {escalation.finding}" if escalation else message,
+            details=_DETAILS.get(judged.condition, ""),
             remedy=node_remedy(judged, region.name),
+            is_confirmed=_is_missed(judged, nodes, read_at) if judged.condition in MISSING else None,
             own_severity=escalation.severity if escalation else None,
         )
     for judged in filter(situation.has_node, nodes.with_unhealthy_drivers):
-        drivers = "; ".join(map(describe_driver, judged.unhealthy_drivers))
-        yield Problem(
-            kind=Kind.DRIVER_UNHEALTHY,
-            region=region,
-            name=judged.node.name,
-            message=_with_placement(f"Nomad reports an unhealthy driver ({drivers}).", judged.node),
-            remedy=driver_remedy(judged, region.name),
-        )
+        for driver in judged.unhealthy_drivers:
+            yield Problem(
+                kind=Kind.DRIVER_UNHEALTHY,
+                region=region,
+                name=judged.node.name,
+                about=About(node=judged.node, driver=driver.name),
+                message=_with_placement(f"Nomad reports an unhealthy driver ({describe_driver(driver)}).", judged.node),
+                details=f"{driver.name}.",
+                remedy=driver_remedy(judged, region.name),
+            )
+
+
+def _is_missed(judged: JudgedNode, nodes: JudgedNodes, read_at: float) -> bool:
+    """Return whether a node has been missing for longer than normal work explains."""
+    patience = REPLACEMENT_SECONDS if judged.node.group in nodes.autoscaled_groups else REBOOT_SECONDS
+    return read_at - judged.since >= patience
 
 
 def _interest(judged: JudgedNode) -> float:

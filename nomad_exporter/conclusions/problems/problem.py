@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.timeline import Timeline
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VerdictReason
+
+_OUTDATED = "This was last seen in a read that is out of date."
 
 
 class Since(NamedTuple):
@@ -37,6 +42,27 @@ def since_last_change(timeline: Timeline, now: Instant) -> Since | None:
     return since_instant(timeline.since, now, is_exact=timeline.has_known_beginning)
 
 
+class About(NamedTuple):
+    """What is known about the subject of a problem, beside its name."""
+
+    member: str = ""
+    """Nomad's name for an agent."""
+
+    is_only_client: bool = False
+    node: Node | None = None
+    driver: str = ""
+    job_key: JobKey | None = None
+    job: JudgedJob | None = None
+    """None if the problem is about no job, or about a job that is missing."""
+
+    is_muted: bool = False
+    """Whether ``--verdict.muted-jobs`` selects the job."""
+
+
+ProblemKey = tuple[Kind, RegionKey, str, str]
+"""What tells a problem from all others, for as long as it lasts."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Problem:
     """Something that is wrong with a cluster, an agent, a node, a job, or with what the exporter can see of them."""
@@ -48,11 +74,16 @@ class Problem:
     name: str = ""
     """The agent, the node or the job. Empty if the problem is about the whole region."""
 
+    about: About = field(default_factory=About)
+
     since: Since | None = None
     """None if the start is not known."""
 
     message: str
     """What was measured, in whole sentences."""
+
+    details: str = ""
+    """What a notification adds to the title. Unlike the message, it has neither an age nor free text from Nomad."""
 
     remedy: Remedy | None
     """None if there is nothing to do."""
@@ -65,6 +96,15 @@ class Problem:
 
     cause: Problem | None = None
     """The problem of which this problem is an effect, if there is evidence for that."""
+
+    is_confirmed: bool | None = None
+    """Whether normal work cannot explain the problem. None if only its kind and its start can tell."""
+
+    @property
+    def key(self) -> ProblemKey:
+        """The identity of the problem. An agent can have several failed polls, and a node several drivers."""
+        distinction = str(self.reason) if self.kind is Kind.POLL_FAILING else self.about.driver
+        return self.kind, self.region, self.name, distinction
 
     @property
     def severity(self) -> Severity:
@@ -82,5 +122,11 @@ class Problem:
 def as_last_seen(problems: Iterable[Problem]) -> Iterator[Problem]:
     """Yield the faults that an outdated read has shown. A fault does not end because the exporter cannot see it."""
     for problem in problems:
-        if problem.severity in (Severity.CRITICAL, Severity.WARNING):
-            yield replace(problem, message=f"{problem.message} This was last seen in a read that is out of date.")
+        if problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
+            yield replace(
+                problem,
+                message=f"{problem.message} {_OUTDATED}",
+                details=f"{problem.details} {_OUTDATED}".lstrip(),
+                # Time that passes without a read proves nothing.
+                is_confirmed=bool(problem.is_confirmed),
+            )

@@ -3,31 +3,41 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import fields, replace
 from fnmatch import fnmatchcase
+from typing import NamedTuple
 
 from nomad_exporter.jobs.judge.one_job import judge_job
+from nomad_exporter.jobs.judge.patience import has_stayed_down
 from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
 from nomad_exporter.jobs.read.model import Job, JobKey, Jobs
 
 
-def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | None, now: float) -> JudgedJobs:
+class _Patterns(NamedTuple):
+    critical: tuple[str, ...]
+    muted: tuple[str, ...]
+
+
+def judge_jobs(
+    critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | None, now: float, *, muted: tuple[str, ...] = ()
+) -> JudgedJobs:
     """Return the verdicts about ``jobs``, and reuse those of ``previous`` that still hold.
 
-    Return ``previous`` itself if the read has changed nothing and no verdict has expired. ``critical`` are shell
-    patterns over ``namespace/ID``.
+    Return ``previous`` itself if the read has changed nothing and no verdict has expired. ``critical`` and ``muted``
+    are shell patterns over ``namespace/ID``.
     """
+    patterns = _Patterns(critical, muted)
     # The verdicts can outlast many reads, and must not keep the answers of an old read alive.
     if jobs.memory is not None:
         jobs = replace(jobs, memory=None)
     if previous is None or (previous.jobs.obstacle and not jobs.obstacle):
-        by_key = {key: _judge_new(critical, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
-        return _summarize(critical, jobs, by_key, now)
+        by_key = {key: _judge_new(patterns, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
+        return _summarize(patterns, jobs, by_key, now)
 
     # A reload can change the patterns. After a step of the clock back, a deadline that had passed may lie ahead again.
-    can_reuse = critical == previous.critical and now >= previous.judged_at
+    can_reuse = patterns == (previous.critical, previous.muted) and now >= previous.judged_at
     has_same_jobs = jobs.by_key is previous.jobs.by_key or not (jobs.by_key or previous.by_key)
     if can_reuse and has_same_jobs and now < previous.valid_until:
         if _is_equal_except_for_jobs(jobs, previous.jobs):
@@ -38,12 +48,12 @@ def judge_jobs(critical: tuple[str, ...], jobs: Jobs, previous: JudgedJobs | Non
     for key, job in jobs.by_key.items():
         old = previous.by_key.get(key)
         if old is None:
-            by_key[key] = _judge_new(critical, job, now, is_first_read=False)
+            by_key[key] = _judge_new(patterns, job, now, is_first_read=False)
         elif can_reuse and old.job is job and now < old.verdict.valid_until:
             by_key[key] = old
         else:
-            by_key[key] = _follow(old, _judge_new(critical, job, now, is_first_read=False))
-    return _summarize(critical, jobs, by_key, now)
+            by_key[key] = _follow(old, _judge_new(patterns, job, now, is_first_read=False))
+    return _summarize(patterns, jobs, by_key, now)
 
 
 def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
@@ -52,34 +62,52 @@ def _is_equal_except_for_jobs(new: Jobs, old: Jobs) -> bool:
     return all(getattr(new, name) == getattr(old, name) for name in names)
 
 
-def _judge_new(critical: tuple[str, ...], job: Job, now: float, *, is_first_read: bool) -> JudgedJob:
+def is_selected(key: JobKey, patterns: Iterable[str]) -> bool:
+    """Return whether one of these shell patterns over ``namespace/ID`` matches a job."""
+    return any(fnmatchcase(str(key), pattern) for pattern in patterns)
+
+
+def _judge_new(patterns: _Patterns, job: Job, now: float, *, is_first_read: bool) -> JudgedJob:
+    verdict = judge_job(job, now)
+    began = verdict.trouble.began if verdict.trouble else 0.0
     return JudgedJob(
         job=job,
-        verdict=judge_job(job, now),
-        is_critical=any(fnmatchcase(str(job.key), pattern) for pattern in critical),
+        verdict=verdict,
+        is_critical=is_selected(job.key, patterns.critical),
+        is_muted=is_selected(job.key, patterns.muted),
         since=now,
         is_since_first_read=is_first_read,
+        state_since=now,
+        first_failure=min(began or now, now),
     )
 
 
 def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
-    if (new.job, new.verdict, new.is_critical) == (old.job, old.verdict, old.is_critical):
+    if (new.job, new.verdict, new.is_critical, new.is_muted) == (old.job, old.verdict, old.is_critical, old.is_muted):
         return old
     conditions = {old.verdict.condition, new.verdict.condition}
-    if len(conditions) == 1 or conditions == RUNS_NOWHERE:
-        return replace(new, since=old.since, is_since_first_read=old.is_since_first_read)
-    # While the job was unread, it may have been in its new condition already.
-    return replace(new, is_since_first_read=old.verdict.condition is Condition.UNKNOWN)
+    if len(conditions) > 1 and conditions != RUNS_NOWHERE:
+        # While the job was unread, it may have been in its new condition already.
+        return replace(new, is_since_first_read=old.verdict.condition is Condition.UNKNOWN)
+    if new.verdict.state is old.verdict.state:
+        new = replace(new, state_since=old.state_since, first_failure=min(old.first_failure, new.first_failure))
+    return replace(
+        new,
+        since=old.since,
+        is_since_first_read=old.is_since_first_read,
+        has_stayed_down=has_stayed_down(old, new.verdict.condition, now=new.since),
+    )
 
 
-def _summarize(critical: tuple[str, ...], jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:
+def _summarize(patterns: _Patterns, jobs: Jobs, by_key: Mapping[JobKey, JudgedJob], now: float) -> JudgedJobs:
     return JudgedJobs(
         jobs=jobs,
         by_key=by_key,
         tally=tally_jobs(by_key.values()),
         tally_by_namespace=tally_namespaces(by_key.values()),
-        critical=critical,
+        critical=patterns.critical,
+        muted=patterns.muted,
         judged_at=now,
         valid_until=min((judged.verdict.valid_until for judged in by_key.values()), default=math.inf),
     )

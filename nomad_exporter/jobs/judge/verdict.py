@@ -70,6 +70,8 @@ class JudgedJob:
     verdict: JobVerdict
     is_critical: bool = False
     """Whether ``--verdict.critical-jobs`` selects the job."""
+    is_muted: bool = False
+    """Whether ``--verdict.muted-jobs`` selects the job."""
     since: float
     """The Unix timestamp of the first read that showed the job in its present condition.
 
@@ -77,6 +79,12 @@ class JudgedJob:
     """
     is_since_first_read: bool = False
     """Whether the job was in this condition when the exporter first read it, so the condition may be older."""
+    state_since: float = 0.0
+    """The Unix timestamp of the first read that showed the job in its present state and condition."""
+    first_failure: float = 0.0
+    """The earliest known beginning of the trouble behind the present state. Nomad soon forgets a task's failures."""
+    has_stayed_down: bool = False
+    """Whether the job runs nowhere, and has been down for long enough that a start does not end the outage."""
 
     @property
     def message(self) -> str:
@@ -111,6 +119,8 @@ class JudgedJobs:
     """The tally of each namespace that has a job, in the order of the names."""
     critical: tuple[str, ...] = ()
     """The patterns that have selected the critical jobs."""
+    muted: tuple[str, ...] = ()
+    """The patterns that have selected the muted jobs."""
     judged_at: float = -math.inf
     """The Unix timestamp at which the verdicts were last examined one by one."""
     valid_until: float = math.inf

@@ -85,6 +85,8 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
+    drivers: tuple[str, ...] = ()
+    """The drivers of the group's tasks. They are read only while allocations are queued for lack of a driver."""
     troubles: tuple[Trouble, ...] = ()
     """Why allocations do not work. An allocation that has ended stays here until something takes its place."""
     is_drained: bool = False

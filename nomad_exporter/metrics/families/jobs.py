@@ -174,6 +174,12 @@ _OF_EACH_JOB = (
         "configuration",
         lambda judged: one(1) if judged.is_critical else (),
     ),
+    _of_job(
+        "muted",
+        "Present if --verdict.muted-jobs selects the job; always 1.",
+        "configuration",
+        lambda judged: one(1) if judged.is_muted else (),
+    ),
     _of_groups("wanted", "Allocations that a service should run; 0 if the job is stopped.", "scale", _wanted),
     _of_groups(
         "running",

@@ -73,6 +73,11 @@ class JudgedNodes:
         """The nodes that send heartbeats and have an unhealthy task driver."""
         return tuple(judged for judged in self.nodes if judged.unhealthy_drivers)
 
+    @cached_property
+    def autoscaled_groups(self) -> frozenset[tuple[str, str, str]]:
+        """The groups in which a new node has taken the place of another node, as in a spot fleet."""
+        return frozenset(judged.node.group for judged in self.nodes if judged.node.id in self.successors)
+
     def with_condition(self, *conditions: NodeCondition) -> list[JudgedNode]:
         """Return the nodes that have one of these conditions."""
         return [judged for judged in self.nodes if judged.condition in conditions]

@@ -1,0 +1,93 @@
+"""Findings: the problems as they are exported, with what an alert needs to decide, to group and to tell."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.base.text import format_list, printable, truncate
+from nomad_exporter.conclusions.problems.confirmation import confirm
+from nomad_exporter.conclusions.problems.faults import Fault, fault_of
+from nomad_exporter.conclusions.problems.kinds import Kind, Severity
+from nomad_exporter.conclusions.problems.problem import Problem, ProblemKey
+from nomad_exporter.conclusions.problems.sightings import Sightings
+from nomad_exporter.nomad.agent import UNKNOWN_REGION
+
+MAX_JOBS = 20
+"""How many of the jobs that a problem affects its summary names. The others are only counted."""
+
+MAX_NAME_LENGTH = 100
+"""The maximum length of a name in a summary."""
+
+
+class Finding(NamedTuple):
+    """A problem that is wrong enough to be exported."""
+
+    problem: Problem
+    """It has a start, and is either confirmed or not."""
+
+    fault: Fault
+    is_urgent: bool
+    """Whether somebody must act now. Only the user knows for which jobs that is so."""
+
+    summary: str
+    """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
+
+
+def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant) -> list[Finding]:
+    """Return the findings among all current ``problems``, in the same order."""
+    audible = [problem for problem in problems if not problem.about.is_muted]
+    decided = confirm(sightings.date(audible, now), now.wall)
+
+    affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)
+    for problem in decided:
+        if problem.cause and problem.about.job:
+            affected_jobs[problem.cause.key].append(problem)
+
+    return [
+        Finding(
+            problem, fault_of(problem), _is_urgent(problem), _summarize(problem, affected_jobs.get(problem.key, ()))
+        )
+        for problem in decided
+        if problem.is_confirmed or not _is_routine(problem)
+    ]
+
+
+def _is_routine(problem: Problem) -> bool:
+    """Return whether a problem is nothing wrong unless it lasts. After a start, thousands of jobs can be unread."""
+    return problem.severity is Severity.NOTICE or problem.kind is Kind.JOB_UNREAD
+
+
+def _is_urgent(problem: Problem) -> bool:
+    if problem.about.job is None:
+        return problem.severity is Severity.CRITICAL
+    return problem.about.job.is_critical and problem.kind not in (Kind.DEPLOYMENT_WAITS, Kind.JOB_UNREAD)
+
+
+def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
+    title = _title(problem)
+    sentences = [f"{title}: {problem.details}" if problem.details else f"{title}."]
+    down = [_name(job) for job in jobs if job.kind is Kind.JOB_DOWN]
+    if down:
+        sentences.append(f"Jobs that are down because of this: {format_list(down, limit=MAX_JOBS)}.")
+    impaired = [_name(job) for job in jobs if job.kind is not Kind.JOB_DOWN]
+    if impaired:
+        sentences.append(f"Jobs that are impaired by this: {format_list(impaired, limit=MAX_JOBS)}.")
+    if problem.cause and problem.about.job:
+        sentences.append(f"The cause: {_title(problem.cause, is_first=False)}.")
+    return printable(" ".join(sentences))
+
+
+def _title(problem: Problem, *, is_first: bool = True) -> str:
+    region = problem.region
+    place = region.cluster if region.name == UNKNOWN_REGION else region.full_name
+    template = problem.kind.value.of_one
+    if is_first:
+        template = template[0].upper() + template[1:]  # Done before a name is filled in, which must keep its case.
+    return template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
+
+
+def _name(problem: Problem) -> str:
+    return truncate(problem.name, MAX_NAME_LENGTH)
