@@ -23,9 +23,14 @@ RULE_FILES = ("nomad.rules.yml", "nomad-jobs.rules.yml", "nomad-workloads.rules.
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 _DURATION = re.compile(
-    r"(?P<before>\[|offset |^ +(?:for|keep_firing_for|interval): )(?P<number>\d+)(?P<unit>[smhd])(?=\]|\)|$)",
+    r"(?P<before>\[|offset |^ +(?:for|keep_firing_for|interval): )(?P<number>\d+)(?P<unit>[smhd])(?=[]) ]|$)",
     re.MULTILINE,
 )
+
+_CONFIRMED_AGENT_PROBLEM = re.compile(r'confirmed="true", (?P<matchers>(?:agent!=|kind=~"node_).*?\})')
+
+_REBOOT_SECONDS = 180.0
+"""About how long the exporter waits before it confirms the problem of an agent or a node."""
 
 
 def speed(pace: float) -> float:
@@ -39,10 +44,14 @@ def production_rules(name: str = RULE_FILES[0]) -> str:
 
 
 def speed_up(rules: str, factor: float) -> str:
-    """Return the rules with each duration divided by ``factor``, in milliseconds."""
+    """Return the rules with each duration divided by ``factor``, in milliseconds.
+
+    The rules about agents and nodes then wait by themselves, because the exporter waits in real time.
+    """
 
     def divide(found: re.Match[str]) -> str:
         seconds = int(found["number"]) * _UNITS[found["unit"]]
         return f"{found['before']}{round(1000 * seconds / factor)}ms"
 
+    rules = _CONFIRMED_AGENT_PROBLEM.sub(rf"\g<matchers> < time() - {_REBOOT_SECONDS / factor:g}", rules)
     return _DURATION.sub(divide, rules)

@@ -1,456 +1,338 @@
-# Alerting rules for the state of jobs, deployments and periodic runs, as nomad-exporter judges it. This file is yours to change.
+# Alerting rules for the state of jobs, deployments and periodic runs.
+# To change an alert, see "Change the alerts" in docs/init.md.
 #
-# The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job. So most alerts have two rules,
-# which share their texts. They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
-# The state of a job is in the texts and not in the labels, because a changed label would be a new alert.
+# The exporter decides what is wrong, and waits until normal work cannot explain it. So these alerts have `for: 0s`, and
+# a longer `for` adds to the exporter's wait. Their texts are the exporter's, too.
 #
-# Thresholds, beside the `for` of each alert:
-#   interval  NomadJobDown notifies within 3 minutes: 30s until the exporter reads the job, at most 1m until the scrape,
-#             15s until the evaluation, 1m of `for`, and 10s of group_wait.
-#   [3m]      how long a state is kept while jobs are not read: one lost scrape does not restart a long `for`.
-#   [1m]      nomad:job_degraded:info, and so nomad:job_labels:info: a crashing task may be running during one read.
-#   5m        keep_firing_for: a restart of the exporter, or a task that runs for a moment, resolves nothing.
-#   [10m]     nomad:job_problem:info: how long a restart may take without losing the failure of a periodic job.
-#   [1d]      NomadJobsUnread: how long jobs that were monitored are missed.
+# The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job. So most alerts have two
+# rules. They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
+#
+# Thresholds:
+#   5m     How long an exporter may be away without resolving an alert. An alert also fires for so long after its problem.
+#   [10m]  How long an exporter may be away without losing the failure of a periodic job whose runs Nomad has collected.
+#   [1d]   NomadJobsUnread: how long jobs that were monitored are missed.
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
-  # The order matters: a rule reads what the rules above it have just recorded. On vmalert, a rule reads older records,
-  # which delays the alerts.
   - name: nomad-jobs
     interval: 15s
     rules:
-      # The states that may need attention, as any exporter sees them. While no exporter has jobs, the last states are kept.
-      # A restarted exporter calls a failed periodic job `scheduled` if Nomad has collected its runs, so that failure is kept
-      # until there is another result.
-      - record: nomad:job_problem:info
+      # Each confirmed problem of a job once, however many exporters report it, and without the labels that can change.
+      # PromQL cannot select the labels of meta by their prefix, so `without` drops the usual labels of a target instead.
+      #
+      # The first part remembers what a restarted exporter cannot know. A problem that was confirmed keeps its labels
+      # - while an exporter still reports it, even if that exporter has not confirmed it yet,
+      # - while the job, or all jobs of the region, are unread, and
+      # - while a failed periodic job has no result, because Nomad has collected its runs.
+      - record: nomad:job_problem:confirmed
         expr: |
-          group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, state, condition) (
-            nomad_job_state{condition!~"ok|unknown"}
-            or nomad_job_state{state=~"awaiting_promotion|rolled_back"}
-            or nomad:job_problem:info
-              and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_jobs[3m])
+          topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
+            1,
+            last_over_time(nomad:job_problem:confirmed[5m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) nomad_problem_start_timestamp_seconds
+            or last_over_time(nomad:job_problem:confirmed[5m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="unknown"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="ok"}
+            or last_over_time(nomad:job_problem:confirmed[5m])
+              and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind="jobs_unread"}
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
-            or last_over_time(nomad:job_problem:info{state=~"failed|interrupted"}[10m])
+            or last_over_time(nomad:job_problem:confirmed{kind="periodic_job_failed"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
+            or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
+              group without (
+                confirmed, cause, summary, remedy, instance, namespace, pod, container, service, endpoint, node, cluster, region
+              ) (nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!=""})
           )
+          unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
 
-      # One series for each of these jobs, with the labels of its meta. PromQL cannot select labels by their prefix, so this
-      # rule drops the usual labels of a target instead. If your exporters differ in another label, add that label.
-      # Otherwise topk picks one of them, and on VictoriaMetrics not always the same, which interrupts the alerts.
-      - record: nomad:job_labels:info
-        expr: |
-          topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            1,
-            group without (instance, namespace, pod, container, service, endpoint, node, cluster, region) (
-              last_over_time(nomad_job_meta[3m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad:job_problem:info[1m])
-            )
-          )
-          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
-            group without (state, condition) (last_over_time(nomad:job_problem:info[1m]))
-
-      # The same, with the severity of the job's alerts.
-      - record: nomad:job_severity:info
-        expr: |
-          label_replace(nomad:job_labels:info, "severity", "critical", "", "")
-            and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_critical[3m])
-          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(nomad:job_labels:info, "severity", "warning", "", "")
-
-      # Jobs that are down in the newest scrape. Once the alert fires, a start does not end it: a crash loop is one alert.
-      - record: nomad:job_down:info
-        expr: |
-          group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad_job_state{condition="down"}
-            or nomad:job_problem:info{condition="starting"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
-          )
-
-      # Jobs that lack allocations. A drain is `replacing` all the time, and a crash loop only now and then. A deployment that
-      # has failed or is stuck has an alert of its own. Once the alert fires, no change of the state ends it.
-      - record: nomad:job_degraded:info
-        expr: |
-          group without (state, condition) (last_over_time(nomad:job_problem:info{condition=~"down|starting|degraded"}[1m]))
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:info{condition="degraded", state!~"replacing|deployment_failed|deployment_stuck"}[3m])
-            or ALERTS{alertname="NomadJobDegraded", alertstate="firing"}
-          )
-
-      # Longer than the 30 seconds after which Nomad first replaces a failed allocation.
       - alert: NomadJobDown
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_down:info
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &down
-          summary: &allocations >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+          alert_source: nomad-exporter
+        annotations: &job-down
+          summary: &summary >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{- $short := printf `min by (task_group) (nomad_job_allocations_running{%s}) < (max by (task_group) (nomad_job_allocations_wanted{%s})
-            or group by (task_group) (nomad_job_allocations_running{%s}))` $job $job $job | query }}
-            {{- range $i, $group := sortByLabel "task_group" $short }}{{ if $i }},{{ else }} has{{ end }} {{ printf "%.0f" .Value }}
-            {{- with printf `max(nomad_job_allocations_wanted{%s, task_group=%q})` $job .Labels.task_group | query }}
-            of {{ . | first | value | printf "%.0f" }}{{ end }} running in group {{ .Labels.task_group }}
-            {{- else }}{{ if printf `nomad:job_problem:info{%s, condition="faulty"}` $job | query }} has an allocation that does not work
-            {{- else }} has had too few running allocations{{ end }}{{ end }}
-            {{- with printf `max(nomad_job_missing_nodes{%s}) > 0` $job | query }}; nodes on which it has failed: {{ . | first | value }}{{ end }}
-            {{- with printf `nomad:job_problem:info{%s}` $job | query }}{{ $state := . | first | label "state" }}
-            {{- if eq $state "given_up" }}; Nomad has given up
-            {{- else if eq $state "unplaceable" }}; Nomad finds no client
-            {{- else if eq $state "disconnected" }}; allocations on disconnected clients may still run
-            {{- else if eq $state "crash_looping" }}; a task is crash-looping
-            {{- else if eq $state "not_starting" }}; a task does not start
-            {{- else if eq $state "starting" "replacing" }}; an allocation is starting
-            {{- else if eq $state "not_running" }}; no allocation is starting
-            {{- else if eq $state "unhealthy" }}; allocations have not become healthy
-            {{- else if eq $state "deployment_failed" }}; its deployment has failed
-            {{- else if eq $state "deployment_stuck" }}; its deployment is stuck
-            {{- end }}{{ end }}
-            {{- with printf `group by (reason) (nomad_job_placement_failure{%s, reason!="unknown"})` $job | query }}
-            (reason:{{ range sortByLabel "reason" . }} {{ .Labels.reason }}{{ end }}){{ end }}.
-          description: >-
+            had this problem when it was last seen, and no repair has been seen since.
+            {{- end }}
+          description: &remedy >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then its Placement Failure or the events of its newest allocation.
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
 
       - alert: NomadJobDown
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_down:info
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *down
+          alert_source: nomad-exporter
+        annotations: *job-down
 
-      # The default progress_deadline of a deployment. Short times without a starting allocation count, too. So do a
-      # canary, a batch job and a run that do not get going.
+      # A batch job or a run that does not get going counts, too.
       - alert: NomadJobNotStarting
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_problem:info{condition=~"down|starting"} or nomad:job_problem:info{state=~"crash_looping|not_starting", condition="faulty"}
-          )
-          unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
-        for: 10m
+          group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &not-starting
-          summary: *allocations
-          description: >-
-            A task may wait for an image, a template or a volume, or crash at each start.
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events of its newest allocation.
+          alert_source: nomad-exporter
+        annotations: &job-not-starting
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
 
       - alert: NomadJobNotStarting
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_problem:info{condition=~"down|starting"} or nomad:job_problem:info{state=~"crash_looping|not_starting", condition="faulty"}
-          )
-          unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
-        for: 10m
+          group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *not-starting
+          alert_source: nomad-exporter
+        annotations: *job-not-starting
 
-      # Longer than Nomad needs to replace an allocation, and sooner than NomadAllocationsFailing guesses the same fault.
       - alert: NomadJobDegraded
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_degraded:info
-        for: 5m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &degraded
-          summary: *allocations
-          description: >-
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then its Placement Failure or the events of a failed allocation.
+          alert_source: nomad-exporter
+        annotations: &job-degraded
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
 
       - alert: NomadJobDegraded
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_degraded:info
-        for: 5m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *degraded
+          alert_source: nomad-exporter
+        annotations: *job-degraded
 
-      # A batch job, a periodic run or a new version waits for a client. A service that lacks allocations has an alert above.
+      # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
       - alert: NomadJobUnplaceable
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="unplaceable", condition="faulty"}
-        for: 10m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &unplaceable
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            has allocations that find no client
-            {{- with printf `sum(max by (task_group) (nomad_job_allocations_queued{%s})) > 0` $job | query }}: {{ . | first | value }}{{ end }}
-            {{- with printf `group by (reason) (nomad_job_placement_failure{%s, reason!="unknown"})` $job | query }}
-            (reason:{{ range sortByLabel "reason" . }} {{ .Labels.reason }}{{ end }}){{ end }}.
-          description: >-
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            under Placement Failure. For a periodic job, ask for the run that is pending.
+          alert_source: nomad-exporter
+        annotations: &job-unplaceable
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
 
       - alert: NomadJobUnplaceable
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="unplaceable", condition="faulty"}
-        for: 10m
+          group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *unplaceable
+          alert_source: nomad-exporter
+        annotations: *job-unplaceable
 
-  # A group of their own, because Mimir accepts at most 20 rules in a group by default. These alerts read the records of the
-  # group above, which can be one interval old.
-  - name: nomad-jobs-deployments-and-runs
-    interval: 15s
-    rules:
-      # Without read-job, the only sign of a failed deployment is allocations that run and never became healthy.
+      # If the job also lacks allocations, its problem is of another kind, and only the deployment shows the failure.
       - alert: NomadDeploymentFailed
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad_job_deployment_status{status=~"failed|rolled_back"} or nomad:job_problem:info{state="unhealthy", condition="faulty"}
+          group without (kind) (
+            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="critical"}
+            or nomad:job_problem:confirmed{severity="critical"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
           )
-        for: 1m
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations: &deployment-failed
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ with printf `nomad_job_deployment_status{%s, status=~"failed|rolled_back"}` $job | query -}}
-            has failed to deploy version {{ . | first | label "version" }}
-            {{- if . | first | label "status" | eq "rolled_back" }}, and was rolled back{{ else }}, and was not rolled back{{ end }}.
-            {{- else }}has allocations that run and have not become healthy.{{ end }}
-          description: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ with printf `max(nomad_job_deployment_allocations_healthy{%s})` $job | query }}Healthy in the deployment: {{ . | first | value }}
-            {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
-            {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events and the checks of an allocation of that version.
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
 
       - alert: NomadDeploymentFailed
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad_job_deployment_status{status=~"failed|rolled_back"} or nomad:job_problem:info{state="unhealthy", condition="faulty"}
+          group without (kind) (
+            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="warning"}
+            or nomad:job_problem:confirmed{severity="warning"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
           )
-        for: 1m
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations: *deployment-failed
 
-      # The exporter has already waited for the deployment's progress.
-      - alert: NomadDeploymentStuck
-        expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="deployment_stuck"}
-        for: 1m
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-        annotations: &deployment-stuck
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            The deployment
-            {{- with printf `nomad_job_deployment_status{%s}` $job | query }} of version {{ . | first | label "version" }}{{ end }}
-            of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            makes no progress.
-          description: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ with printf `max(nomad_job_deployment_allocations_healthy{%s})` $job | query }}Healthy in the deployment: {{ . | first | value }}
-            {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
-            {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            under Placement Failure and Latest Deployment.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentStuck'
-
-      - alert: NomadDeploymentStuck
-        expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="deployment_stuck"}
-        for: 1m
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-        annotations: *deployment-stuck
-
-      # A reminder, and so a warning for every job. Raise the hour if you watch canaries for longer.
-      - alert: NomadDeploymentAwaitsPromotion
-        expr: |
-          nomad:job_labels:info
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state="awaiting_promotion"}
-        for: 1h
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            The deployment
-            {{- with printf `nomad_job_deployment_status{%s}` $job | query }} of version {{ . | first | label "version" }}{{ end }}
-            of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            waits for the promotion of its canaries.
-          description: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ with printf `max(nomad_job_deployment_allocations_healthy{%s})` $job | query }}Healthy in the deployment: {{ . | first | value }}
-            {{- with printf `max(nomad_job_deployment_allocations_wanted{%s})` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            {{ with printf `sum(min by (task_group) (nomad_job_allocations_running{%s}))` $job | query }}Running in the job: {{ . | first | value }}
-            {{- with printf `sum(max by (task_group) (nomad_job_allocations_wanted{%s}))` $job | query }} of {{ . | first | value }}{{ end }}. {{ end -}}
-            If the canaries work: `nomad job promote -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
-
-      # The alert lasts until a run succeeds. The texts format times without toTime, which older versions of vmalert lack.
+      # The alert lasts until a run succeeds.
       - alert: NomadPeriodicJobFailed
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="periodic"}
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &periodic-failed
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            A run of the periodic job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ if printf `nomad:job_problem:info{%s, state="interrupted"}` $job | query }}was interrupted{{ else }}has failed{{ end }}
-            {{- with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="failure"})` $job | query }}
-            (launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}){{ end }}.
-            {{ with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="success"})` $job | query -}}
-            The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
-            {{- else }}No successful run is known.{{ end }}
-          description: >-
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the same command for the run that has failed.
+          alert_source: nomad-exporter
+        annotations: &periodic-job-failed
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobFailed'
 
       - alert: NomadPeriodicJobFailed
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind="periodic"}
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *periodic-failed
-
-      # A run that takes a little longer than its period is no fault.
-      - alert: NomadPeriodicJobOverdue
-        expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"overdue|run_hangs"}
-        for: 5m
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-        annotations: &periodic-overdue
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            The periodic job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            has missed a launch
-            {{- with printf `max(nomad_job_periodic_due_timestamp_seconds{%s})` $job | query }}
-            that was due at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}{{ end }}
-            {{- if printf `nomad:job_problem:info{%s, state="run_hangs"}` $job | query }}, because an earlier run has not ended{{ end }}.
-            {{ with printf `max(nomad_job_periodic_last_result_timestamp_seconds{%s, result="success"})` $job | query -}}
-            The last successful run was launched at {{ . | first | value | humanizeTimestamp | reReplaceAll `:[0-9.]+ [+]0000` "" }}.
-            {{- else }}No successful run is known.{{ end }}
-          description: >-
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            which lists the runs and the next launch.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
-
-      - alert: NomadPeriodicJobOverdue
-        expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"overdue|run_hangs"}
-        for: 5m
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-        annotations: *periodic-overdue
+          alert_source: nomad-exporter
+        annotations: *periodic-job-failed
 
       # The alert lasts until the job is run again, stopped, or collected as garbage. For a parameterized job, it lasts
       # until a run succeeds.
       - alert: NomadBatchJobFailed
         expr: |
-          nomad:job_severity:info{severity="critical"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind=~"batch|parameterized"}
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="critical"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: critical
-        annotations: &batch-failed
-          summary: >-
-            {{ $job := printf `job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
-            {{ if printf `nomad_job_info{%s, kind="parameterized"}` $job | query }}A dispatched run of the{{ else }}The batch{{ end }}
-            job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            {{ if printf `nomad:job_problem:info{%s, state="interrupted"}` $job | query }}was interrupted{{ else }}has failed{{ end }},
-            and Nomad does not try it again.
-          description: >-
-            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`,
-            then the events and the log of a failed allocation.
+          alert_source: nomad-exporter
+        annotations: &batch-job-failed
+          summary: *summary
+          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadBatchJobFailed'
 
       - alert: NomadBatchJobFailed
         expr: |
-          nomad:job_severity:info{severity="warning"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:info{state=~"failed|interrupted"}
-          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_info{kind=~"batch|parameterized"}
-        for: 1m
+          group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="warning"})
+        for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
-        annotations: *batch-failed
+          alert_source: nomad-exporter
+        annotations: *batch-job-failed
+
+      # A job that --verdict.critical-jobs names without a wildcard is missing, stopped or scaled to 0.
+      - alert: NomadCriticalJobStopped
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="critical_job_stopped", severity="critical"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations:
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCriticalJobStopped'
+
+      # Evaluations are due and nobody processes them, as when the scheduler is paused.
+      - alert: NomadSchedulingStalled
+        expr: |
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
+          )
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: scheduler
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}{{ end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
+
+  # A group of their own, because Mimir accepts at most 20 rules in a group by default.
+  - name: nomad-jobs-deployments-and-runs
+    interval: 15s
+    rules:
+      - alert: NomadDeploymentStuck
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="critical"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &deployment-stuck
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentStuck'
+
+      - alert: NomadDeploymentStuck
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="warning"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *deployment-stuck
+
+      # A reminder after an hour, and so a warning for every job. Set a `for` if you watch canaries for longer.
+      - alert: NomadDeploymentAwaitsPromotion
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="deployment_waits", severity="warning"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
+
+      - alert: NomadPeriodicJobOverdue
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &periodic-job-overdue
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
+
+      - alert: NomadPeriodicJobOverdue
+        expr: |
+          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
+        for: 0s
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *periodic-job-overdue
 
   # Otherwise the rules above are silent without a word. A token that never had the capabilities raises nothing.
   - name: nomad-jobs-monitoring
@@ -468,6 +350,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read, so their state is unknown.
@@ -490,6 +373,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Facts about jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read
@@ -499,3 +383,64 @@ groups:
             Alerts that need these facts cannot fire. First look: `curl -s localhost:9441/` on the exporter, which names
             the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsIncomplete'
+
+  # No alert needs these records. They are for your own rules and queries.
+  - name: nomad-jobs-records
+    interval: 15s
+    rules:
+      # The states that may need attention, as any exporter sees them. While no exporter has jobs, the last states are kept.
+      # A restarted exporter calls a failed periodic job `scheduled` if Nomad has collected its runs, so that failure is kept
+      # until there is another result.
+      - record: nomad:job_problem:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, state, condition) (
+            nomad_job_state{condition!~"ok|unknown"}
+            or nomad_job_state{state=~"awaiting_promotion|rolled_back"}
+            or nomad:job_problem:info
+              and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_jobs[3m])
+              unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
+            or last_over_time(nomad:job_problem:info{state=~"failed|interrupted"}[10m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
+          )
+
+      # One series for each of these jobs, with the labels of its meta. PromQL cannot select labels by their prefix, so this
+      # rule drops the usual labels of a target instead. If your exporters differ in another label, add that label.
+      # Otherwise topk picks one of them, and on VictoriaMetrics not always the same.
+      - record: nomad:job_labels:info
+        expr: |
+          topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            1,
+            group without (instance, namespace, pod, container, service, endpoint, node, cluster, region) (
+              last_over_time(nomad_job_meta[3m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad:job_problem:info[1m])
+            )
+          )
+          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+            group without (state, condition) (last_over_time(nomad:job_problem:info[1m]))
+
+      # The same, with the severity of the job's alerts.
+      - record: nomad:job_severity:info
+        expr: |
+          label_replace(nomad:job_labels:info, "severity", "critical", "", "")
+            and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_critical[3m])
+          or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) label_replace(nomad:job_labels:info, "severity", "warning", "", "")
+
+      # Jobs that are down in the newest scrape. Once NomadJobDown fires, a job that starts counts, too.
+      - record: nomad:job_down:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad_job_state{condition="down"}
+            or nomad:job_problem:info{condition="starting"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadJobDown", alertstate="firing"}
+          )
+
+      # Jobs that lack allocations. A drain, and a deployment that has failed or is stuck, count only once
+      # NomadJobDegraded fires.
+      - record: nomad:job_degraded:info
+        expr: |
+          group without (state, condition) (last_over_time(nomad:job_problem:info{condition=~"down|starting|degraded"}[1m]))
+          and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad:job_problem:info{condition="degraded", state!~"replacing|deployment_failed|deployment_stuck"}[3m])
+            or ALERTS{alertname="NomadJobDegraded", alertstate="firing"}
+          )

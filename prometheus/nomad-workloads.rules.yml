@@ -1,4 +1,5 @@
-# Rules for Nomad's own telemetry: jobs, tasks, evaluations and the machines of clients. This file is yours to change.
+# Rules for Nomad's own telemetry: jobs, tasks, evaluations and the machines of clients.
+# To change an alert, see "Change the alerts" in docs/init.md.
 #
 # They need the scrape configuration of docs/prometheus.md, which adds the labels agent, nomad_cluster and nomad_region.
 # Prometheus stores Nomad's label job as exported_job. Alerts have nomad_job and nomad_namespace.
@@ -157,9 +158,11 @@ groups:
             nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 10m
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-        for: 5m
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -167,7 +170,7 @@ groups:
           description: >-
             {{ $job := printf `{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q}`
             $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
-            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[[:punct:]]` `\$0` $labels.nomad_job)) -}}
+            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job)) -}}
             {{ with printf "max(nomad_nomad_blocked_evals_job_cpu%s) > 0" $job | query -}}
             CPU is lacking: they need {{ . | first | value | printf "%.0f" }} MHz. {{ end -}}
             {{ with printf "max(nomad_nomad_blocked_evals_job_memory%s) > 0" $job | query -}}
@@ -183,9 +186,11 @@ groups:
         expr: |
           sum without (task_group) (nomad:job_pending:count unless ignoring (task, agent, alloc_id) nomad:task_restarting:count)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-        for: 5m
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -203,10 +208,12 @@ groups:
         expr: |
           sum without (task_group) (nomad:job_failing:count)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 10m
         keep_firing_for: 5m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -222,9 +229,11 @@ groups:
       - alert: NomadAllocationsLost
         expr: |
           sum without (task_group, status) (sum_over_time(nomad:job_allocations:increase{status="lost"}[15m]))
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 0s
         labels:
           severity: info
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -248,9 +257,11 @@ groups:
             )
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -265,9 +276,11 @@ groups:
       - alert: NomadTaskRestarting
         expr: |
           sum without (agent, alloc_id) (nomad:task_restarting:count)
-        for: 5m
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -294,10 +307,12 @@ groups:
                 "nomad_namespace", "$1", "namespace", "(.+)")
             )
           )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 0s
         keep_firing_for: 5m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Task {{ $labels.task }} of job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in
@@ -309,7 +324,7 @@ groups:
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`
             {{- with printf `topk(1, max_over_time(nomad_client_allocs_oom_killed{nomad_cluster=%q, nomad_region=%q, namespace=%q, exported_job=~%q, task_group=%q, task=%q}[1h]))`
             $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace
-            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[[:punct:]]` `\$0` $labels.nomad_job))
+            (printf `%s(/(dispatch|periodic)-.*)?` (reReplaceAll `[\\.+*?()|{}^$\x5b\x5d]` `\$0` $labels.nomad_job))
             $labels.task_group $labels.task | query }},
             then `nomad alloc status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} {{ . | first | label "alloc_id" }}`{{ end }}.
@@ -322,6 +337,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Evaluations of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} wait for a scheduler: {{ $value }}.
@@ -349,6 +365,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
@@ -368,6 +385,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Disk {{ $labels.disk }} of client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -403,6 +421,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Prometheus cannot scrape running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}: {{ $value }}.
@@ -429,6 +448,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
           cause: no_job_summary
         annotations:
           summary: >-
@@ -450,6 +470,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
           cause: no_broker_series
         annotations:
           summary: >-
@@ -474,6 +495,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
           cause: no_host_series
         annotations:
           summary: >-
@@ -508,6 +530,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
           cause: no_labels
         annotations:
           summary: >-

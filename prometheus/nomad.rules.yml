@@ -1,10 +1,7 @@
-# Recording and alerting rules for nomad-exporter. This file is yours to change.
+# Recording and alerting rules for nomad-exporter. To change an alert, see "Change the alerts" in docs/init.md.
 #
 # A critical alert should wake somebody, a warning can wait for working hours, and info notifies nobody.
 # alertmanager.yml, beside this file, routes them, and lets a cause inhibit its effects.
-# To link the runbooks at another address, run `make rules RUNBOOKS=URL`.
-#
-# If the machines of some node pools or classes are expected to vanish, name them in nomad:node_ephemeral:info.
 #
 # Thresholds, in addition to the `for` of each alert:
 #   [3m]       How long a sample counts, so that one failed scrape changes nothing. Scrape at least once a minute.
@@ -13,7 +10,7 @@
 #   0.5, 0.1   NomadClientsNotReady: the share of the clients above which the alert is critical, or a warning.
 #              At least 2 clients must be affected.
 #   0.5        NomadClientsIneligible: the share of the running clients that take no allocations.
-#   offset 5m  NomadClientsUnreachable, NomadDriverUnhealthy: how long a client has the fault before it is counted.
+#   offset 8m  NomadClientsUnreachable: how long a client has the fault before it is counted.
 #   86400      NomadAgentNotLive: after a day, a client that no monitored server knows is assumed to be removed.
 #   4 in 30m   NomadLeaderFlapping: a rolling restart of three servers changes the leader at most three times.
 #   3          NomadNoFailureTolerance: a cluster with fewer voters is not meant to tolerate a failure.
@@ -32,6 +29,8 @@
 # - Most of the evaluation time goes into selectors that match a series of every client. Select servers with
 #   role!="client", and build on series that exist only during a fault.
 # - The rules of a group are evaluated in order, but the result of another group can be one interval old.
+# - Let `for` be at most 2m or at least 10m. After its restart, Prometheus restores only the longer waits, and
+#   Alertmanager resolves an alert that is not sent again within four minutes.
 # - Mimir accepts at most 20 rules in a group by default.
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
@@ -102,11 +101,6 @@ groups:
       - record: nomad:agent_info:view
         expr: |
           nomad:agent_info:instance * on (job, instance) group_left (exporter) nomad:exporter_info:view
-
-      # Each name of an agent once, with its region if it has ever reported one. This is for your own queries.
-      - record: nomad:agent_info:region
-        expr: |
-          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
 
       # If several exporters monitor an agent, the exporter that sees no fault is right.
       - record: nomad:agent_live:best
@@ -294,6 +288,8 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no quorum:
@@ -346,6 +342,8 @@ groups:
         keep_firing_for: 3m
         labels:
           severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader. Nomad cannot place or replace
@@ -367,6 +365,8 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
@@ -391,6 +391,7 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             {{ $value }} servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} claim to be the leader. Each
@@ -408,10 +409,11 @@ groups:
             nomad:agent_elections:increase
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 4
-        for: 5m
+        for: 2m
         keep_firing_for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has changed or lost its leader
@@ -430,6 +432,8 @@ groups:
         for: 20m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has just enough healthy voters for its quorum.
@@ -449,6 +453,8 @@ groups:
         for: 20m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has fewer voters ({{ $value }}) than its
@@ -462,9 +468,10 @@ groups:
       - alert: NomadConflictingViews
         expr: |
           min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="conflicting"}[3m])) == 1
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Healthy servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report different leaders or
@@ -490,6 +497,8 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Other servers of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} report the server
@@ -508,6 +517,8 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             One server of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} knows {{ $value }} alive servers, but
@@ -518,7 +529,7 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadServersNotConverging'
 
       # This is the view from other regions, and only a warning, because the region has critical alerts of its own.
-      # Servers that have left are not missed.
+      # Servers that have left are not missed. The offset lets the only server of a region reboot.
       - alert: NomadRegionLost
         expr: |
           max by (job, nomad_cluster, nomad_region) (
@@ -526,9 +537,11 @@ groups:
             unless on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m]) > 0
-        for: 5m
+          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m] offset 3m) > 0
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Other regions of {{ $labels.nomad_cluster }} know no alive server of the region {{ $labels.nomad_region }}.
@@ -546,6 +559,7 @@ groups:
         for: 4h
         labels:
           severity: info
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} runs {{ $value }} versions of Nomad.
@@ -556,16 +570,6 @@ groups:
 
   - name: nomad-nodes
     rules:
-      # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
-      # To name them, replace the two placeholders by regular expressions, such as "spot|batch-.*". Keep a placeholder
-      # that you do not need, because an empty expression matches all nodes without a pool or class.
-      - record: nomad:node_ephemeral:info
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (
-            last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
-            or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
-          )
-
       # Nodes that should work, but whose `condition` is lost or disconnected. If any exporter calls a node replaced or
       # drained, that exporter is right, because another one may have restarted and lost its memory.
       # Older exporters report no condition, and then a node counts as lost if it is eligible.
@@ -617,24 +621,106 @@ groups:
           count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
           or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
 
-      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
-      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
-      - record: nomad:node_driver_unhealthy:info
+      # A draining node is ineligible, too. The wait is longer than usual maintenance.
+      - alert: NomadClientsIneligible
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, driver) (
-            nomad_node_driver_failing
-            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+          max by (job, nomad_cluster, nomad_region) (
+            sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
+            / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
+          ) >= 0.5
+        for: 2h
+        keep_firing_for: 5m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ $value | humanizePercentage }} of the running clients of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are ineligible or draining, so they take no new
+            allocations.
+          description: >-
+            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
+            before you make them eligible again.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
+
+      # One alert for all such clients. A client counts only after eight minutes, because every client that dies looks
+      # like this until it misses its heartbeat, and in a large fleet some client is always dying.
+      - alert: NomadClientsUnreachable
+        expr: |
+          count by (job, nomad_cluster, nomad_region) (nomad:client_unreachable:info and nomad:client_unreachable:info offset 8m)
+        for: 2m
+        keep_firing_for: 3m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
+            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} cannot be polled, although the servers receive
+            heartbeats.
+          description: >-
+            {{ with printf "topk(5, nomad:client_unreachable:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
+            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
+            First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
+
+  # The alerts that rest on the exporter's problems. The exporter has already waited, so a `for` adds to that wait.
+  - name: nomad-problems
+    interval: 15s
+    rules:
+      # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
+      # `init` and the Helm chart replace the two placeholders by regular expressions, such as "spot|batch-.*".
+      # Without a leader there is no list of nodes, and only the problems still have the pool and the class.
+      - record: nomad:node_ephemeral:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
+            or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
+            or nomad_problem_start_timestamp_seconds{node_pool=~"EPHEMERAL_POOLS"}
+            or nomad_problem_start_timestamp_seconds{node_class=~"EPHEMERAL_CLASSES"}
+          )
+
+      # Each confirmed problem of an agent or a node once, however many exporters report it.
+      # The first part remembers what a restarted exporter cannot know. A problem stays confirmed while an exporter
+      # still reports it, and the problem of a node also while the nodes are unread.
+      # If any exporter calls a node replaced or drained, it is right, because another one may have lost its memory.
+      - record: nomad:agent_problem:confirmed
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member, kind, cause, driver) (
+            last_over_time(nomad:agent_problem:confirmed[5m])
+              and on (job, nomad_cluster, nomad_region, agent, kind, cause, driver) nomad_problem_start_timestamp_seconds
+              unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
+            or last_over_time(nomad:agent_problem:confirmed{kind=~"node_lost|node_disconnected|driver_unhealthy"}[5m])
+              and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind=~"nodes_unread|not_discovered"}
+              unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
+            or nomad_problem_start_timestamp_seconds{confirmed="true", agent!="", kind!~"node_lost|node_disconnected|poll_failing"}
+            or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected"}
+              unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
+              unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
           )
 
       # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
+      # The alert comes together with those about the single clients. Without a list of nodes, it waits five minutes.
       - alert: NomadClientsNotReady
         expr: |
           nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
           and nomad:cluster_clients_not_ready:count >= 2
-        for: 5m
-        keep_firing_for: 3m
+          and (
+            count by (job, nomad_cluster, nomad_region) (nomad:agent_problem:confirmed{kind=~"node_lost|node_disconnected"})
+              / nomad:cluster_clients:count > 0.5
+            or nomad:cluster_clients_not_ready:count offset 5m / nomad:cluster_clients:count offset 5m > 0.5
+          )
+        for: 0s
+        keep_firing_for: 4m
         labels:
           severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: clients
         annotations:
           summary: &clients_not_ready >-
             {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
@@ -658,166 +744,138 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
         annotations:
           summary: *clients_not_ready
           description: *what_clients_share
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
-      # The wait is longer than a reboot, or than an autoscaler needs to start a replacement.
       # This warning and the next must end before the critical NomadClientsNotReady, which inhibits them. Otherwise they
       # would be sent for clients that are already back.
       - alert: NomadNodeDown
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_missing:info{condition="lost"})
-        for: 10m
-        keep_firing_for: 2m
+          group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_problem:confirmed{kind="node_lost"})
+        for: 0s
+        keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
         annotations:
-          summary: >-
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is down, and was not
-            drained.
-          description: >-
-            Start its machine or its agent, or repair its network. This alert does not say whether its allocations were
-            replaced. First look:
-            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            {{- with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
-            -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
+          summary: &node_summary >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
+            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} was missing when the nodes
+            were last read.
+            {{- end }}
+          description: &node_remedy >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+            {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
 
       # A disconnected node goes down when its allocations expire. This alert is kept until NomadNodeDown then fires.
       - alert: NomadNodeDisconnected
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (
-            nomad:node_missing:info{condition="disconnected"}
-            or nomad:node_missing:info
+            nomad:agent_problem:confirmed{kind="node_disconnected"}
+            or nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
               and on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDisconnected", alertstate="firing"}
-              unless on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDown", alertstate="firing"}
           )
-        for: 10m
-        keep_firing_for: 2m
+        for: 0s
+        keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
         annotations:
-          summary: >-
-            Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} is disconnected. Nomad
-            does not know whether its allocations still run.
-          description: >-
-            Restore its connection to port 4647 of the servers, or start its machine. If a Nomad job must not run twice, do
-            not start that job elsewhere before you know that the machine is off. First look:
-            `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
-            {{- with printf "nomad_node_info{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query }}
-            -verbose -- '{{ . | first | label "node_id" | reReplaceAll `'` `'\''` }}'{{ end }}`.
+          summary: *node_summary
+          description: *node_remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDisconnected'
 
-      # A draining node is ineligible, too. The wait is longer than usual maintenance.
-      - alert: NomadClientsIneligible
-        expr: |
-          max by (job, nomad_cluster, nomad_region) (
-            sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
-            / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
-          ) >= 0.5
-        for: 2h
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            {{ $value | humanizePercentage }} of the running clients of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are ineligible or draining, so they take no new
-            allocations.
-          description: >-
-            {{ with printf "topk(5, group by (agent) (nomad_node_condition{condition=~\"ineligible|draining\", job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ .Labels.agent }}{{ end }}. {{ end }}Find out why they were taken out of service
-            before you make them eligible again.
-            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsIneligible'
-
-      # One alert for all such clients. A client counts only after five minutes, because every client that dies looks
-      # like this until it misses its heartbeat, and in a large fleet some client is always dying.
-      - alert: NomadClientsUnreachable
-        expr: |
-          count by (job, nomad_cluster, nomad_region) (nomad:client_unreachable:info and nomad:client_unreachable:info offset 5m)
-        for: 5m
-        keep_firing_for: 3m
-        labels:
-          severity: warning
-        annotations:
-          summary: >-
-            {{ $value }} {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of
-            {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} cannot be polled, although the servers receive
-            heartbeats.
-          description: >-
-            {{ with printf "topk(5, nomad:client_unreachable:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Do not restart the clients. Open their HTTP
-            port to the exporter or, if they are behind NAT, leave them out with --nomad.discover-filter.
-            First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
-
-      # One alert for each driver, because a bad update breaks a driver on all clients at once. A client counts only after
-      # five minutes, because a new machine may start Nomad before Docker.
+      # One alert for each driver, because a bad update breaks a driver on all clients at once.
       - alert: NomadDriverUnhealthy
         expr: |
-          count by (job, nomad_cluster, nomad_region, driver) (
-            nomad:node_driver_unhealthy:info and nomad:node_driver_unhealthy:info offset 5m
-          )
-        for: 5m
+          count by (job, nomad_cluster, nomad_region, driver) (nomad:agent_problem:confirmed{kind="driver_unhealthy"})
+        for: 0s
         keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: drivers
         annotations:
           summary: >-
             The task driver {{ $labels.driver }} is unhealthy on {{ $value }}
             {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
             Nomad places no allocation there that needs this driver.
           description: >-
-            {{ with printf "topk(5, nomad:node_driver_unhealthy:info{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }}Among
+            {{ with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }}Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
             {{ .Labels.agent }}{{ end }}. {{ end }}Repair what the driver depends on, such as
             the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
             First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
 
-  - name: nomad-agents
-    rules:
-      # One agent is only a warning, and the wait is longer than a reboot.
+      # One exporter cannot know whether another reaches the agent, or that an exporter has vanished with its agent. So
+      # the records above say who does not respond, and the problem says when the wait for a reboot is over.
       - alert: NomadAgentNotLive
         expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member) (
-            (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
-            unless nomad:client_unreachable:info
+          max by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            label_replace(
+              label_replace(
+                (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
+                unless nomad:client_unreachable:info,
+                "nomad_fault", "servers", "role", "server.*"
+              ),
+              "nomad_fault", "clients", "role", "client"
+            )
           )
-        for: 10m
+          and on (job, nomad_cluster, agent) (
+            nomad:agent_problem:confirmed{kind=~"agent_silent|client_silent"}
+            or nomad:agent_gone:timestamp offset 2m
+            or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
+          )
+        for: 0s
         keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_silent"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            {{ if eq $labels.nomad_fault "servers" }}Server {{ end }}{{ . | first | label "summary" }}
+            {{- else -}}
             Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
-            not respond to any exporter.
+            not respond to any exporter.{{ if eq $labels.nomad_fault "servers" }} Stop no other server.{{ end }}
+            {{- end }}
           description: >-
             The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
             Restart a running server only if this command on the exporter's machine allows it:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
 
-      # If no server has a leader, NomadNoLeader fires instead.
+      # If no server has a leader, NomadNoLeader fires instead. After an election, a server needs a moment to follow.
       - alert: NomadLeaderContactLost
         expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_ready:best{role!="client"} == 0
-            and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
-              last_over_time(nomad_agent_verdict_reason{verdict="ready", reason=~"leader_contact_lost|leader_unreachable|no_leader"}[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-            )
-            and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 1
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_problem:confirmed{kind="agent_not_ready", cause=~"leader_contact_lost|leader_unreachable|no_leader"}
           )
-        for: 5m
+          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
+          and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
+        for: 0s
         keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
@@ -830,17 +888,16 @@ groups:
       # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
       - alert: NomadApplyLag
         expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_ready:best{role!="client"} == 0
-            and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
-              last_over_time(nomad_agent_verdict_reason{verdict="ready", reason="raft_apply_lag"}[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-            )
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_problem:confirmed{kind="agent_not_ready", cause="raft_apply_lag"}
           )
-        for: 5m
+          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
+        for: 0s
         keep_firing_for: 3m
         labels:
           severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -850,6 +907,8 @@ groups:
             First look: `df -h` on this server.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
+  - name: nomad-agents
+    rules:
       # The usual causes are a busy machine and a network that loses packets.
       - alert: NomadGossipUnhealthy
         expr: |
@@ -860,6 +919,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} misses
@@ -877,9 +937,10 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
@@ -912,6 +973,7 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Prometheus scrapes no exporter of the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
@@ -928,6 +990,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Prometheus cannot scrape the exporter {{ $labels.instance }} of the scrape job {{ $labels.job }}.
@@ -943,6 +1006,7 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporters of the scrape job {{ $labels.job }} serve metrics, but poll no agent, so the state of Nomad is
@@ -958,6 +1022,7 @@ groups:
         for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer polls {{ $value }} of its agents.
@@ -979,6 +1044,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporters of the scrape job {{ $labels.job }} see {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -992,9 +1058,10 @@ groups:
       - alert: NomadExporterReloadFailed
         expr: |
           max by (job, instance) (last_over_time(nomad_exporter_config_last_reload_successful[3m])) == 0
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter {{ $labels.instance }} could not load its changed configuration, and still uses the previous one.
@@ -1008,10 +1075,11 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
           unless on (job, nomad_cluster) nomad:exporter_agents:count
-        for: 5m
+        for: 2m
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter has discovered no agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
@@ -1028,6 +1096,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The discovery of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} fails, so new agents are not monitored.
@@ -1044,6 +1113,7 @@ groups:
         for: 20m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             No seed of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} answers. After a restart, the exporter
@@ -1060,6 +1130,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter refuses to poll {{ $value }} of the agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }},
@@ -1133,9 +1204,10 @@ groups:
             )
             unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
           )
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Polls of {{ $value }} {{ if eq $value 1.0 }}agent{{ else }}agents{{ end }} of
@@ -1170,6 +1242,7 @@ groups:
         keep_firing_for: 5m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter gets no answer from any agent of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}, so the
@@ -1185,9 +1258,10 @@ groups:
             nomad:agent_acl_off:instance
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
           )
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has
@@ -1201,9 +1275,10 @@ groups:
       - alert: NomadCertificateExpiring
         expr: |
           min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"}) < 86400
-        for: 5m
+        for: 2m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: &certificate_expires >-
             The certificate of {{ or $labels.member $labels.agent }} of
@@ -1217,9 +1292,10 @@ groups:
       - alert: NomadCertificateExpiring
         expr: |
           min without (credential) (nomad:credential_expiring:seconds{credential="agent_certificate"})
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: *certificate_expires
           description: *renew_certificate
@@ -1231,6 +1307,7 @@ groups:
         for: 1m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: >-
             The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -1243,9 +1320,10 @@ groups:
       - alert: NomadExporterCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"}) < 86400
-        for: 5m
+        for: 2m
         labels:
           severity: critical
+          alert_source: nomad-exporter
         annotations:
           summary: &client_certificate_expires >-
             The exporter's client certificate for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
@@ -1258,10 +1336,28 @@ groups:
       - alert: NomadExporterCertificateExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="client_certificate"})
-        for: 5m
+        for: 2m
         labels:
           severity: warning
+          alert_source: nomad-exporter
         annotations:
           summary: *client_certificate_expires
           description: *replace_client_certificate
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterCertificateExpiring'
+
+  # No alert needs these records. They are for your own rules and queries.
+  - name: nomad-records
+    rules:
+      # Each name of an agent once, with its region if it has ever reported one. This is for your own queries.
+      - record: nomad:agent_info:region
+        expr: |
+          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
+
+      # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
+      # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
+      - record: nomad:node_driver_unhealthy:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, driver) (
+            nomad_node_driver_failing
+            or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+          )

@@ -25,6 +25,13 @@ def test_only_durations_are_divided() -> None:
     assert speed_up(RULES, 20) == RULES.replace("[2m]", "[6000ms]").replace("90s", "4500ms").replace("1h", "180000ms")
 
 
+def test_rules_about_agents_do_not_wait_for_the_exporter() -> None:
+    faster = speed_up(production_rules(), 20)
+
+    assert 'confirmed="true"' not in faster
+    assert faster.count("} < time() - 9\n") == production_rules().count('confirmed="true"')
+
+
 def test_every_duration_of_the_rules_is_divided() -> None:
     faster = speed_up("".join(map(production_rules, RULE_FILES)), 10)
 
@@ -44,7 +51,7 @@ def test_alerts_fire_within_a_step() -> None:
     """The range that begins before the fault, the time until gossip notices it, and ``for``."""
     slower = {name for (name, _), minutes in HOLDS.items() if 60 * (minutes + 5) > MAX_SECONDS}
 
-    assert slower == {"NomadVersionSkew", "NomadClientsIneligible", "NomadDeploymentAwaitsPromotion"}
+    assert slower == {"NomadVersionSkew", "NomadClientsIneligible"}
 
 
 def test_incidents_raise_existing_alerts() -> None:
