@@ -65,13 +65,15 @@ def read(
     ago: float = 0.0,
     region: RegionKey = REGION,
     critical: tuple[str, ...] = (),
+    muted: tuple[str, ...] = (),
     **fields: Any,
 ) -> RegionJobs:
     """Return a region in which a read found these jobs, ``ago`` seconds before ``NOW`` and ``after`` another read."""
     by_key = {job.key: job for job in sorted(jobs, key=lambda job: job.key)}
     fields.setdefault("namespaces", {key.namespace: frozenset() for key in by_key})
     previous = after.known if after and isinstance(after.known, JudgedJobs) else None
-    return RegionJobs(region, judge_jobs(critical, Jobs(by_key=by_key, **fields), previous, NOW.wall - ago), ago)
+    judged = judge_jobs(critical, Jobs(by_key=by_key, **fields), previous, NOW.wall - ago, muted=muted)
+    return RegionJobs(region, judged, ago)
 
 
 def gap(reason: GapReason, region: RegionKey = REGION) -> RegionJobs:

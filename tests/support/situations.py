@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Any
 
 from msgspec.structs import replace
 
 from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.findings import Finding, to_findings
 from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.verdicts.cluster import cluster_states
 from nomad_exporter.verdicts.evaluate import evaluate
@@ -39,6 +42,13 @@ def situation_of(fleet: Fleet | None = None, **fields: Any) -> Situation:
 
 def problems_of(fleet: Fleet | None = None, **fields: Any) -> list[Problem]:
     return find_problems(situation_of(fleet, **fields))
+
+
+def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields: Any) -> list[Finding]:
+    """Return what a first scrape exports, by default at the time of the situation, and otherwise at a Unix time."""
+    situation = situation_of(fleet, **fields)
+    now = situation.now if at is None else situation.now + (at - situation.now.wall)
+    return to_findings(find_problems(dataclasses.replace(situation, now=now)), Sightings(), now)
 
 
 def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:

@@ -54,7 +54,7 @@ def _start(finding: Finding) -> Samples:
 PROBLEMS: Family[Finding] = Family(
     "nomad_problem_start_timestamp_seconds",
     "When a problem began; one series for each thing that is wrong.",
-    "problems: all sources",
+    "problems",
     _start,
     _LABELS,
 )

@@ -33,7 +33,7 @@ TARGET_LABELS = {"job", "instance", "namespace", "pod", "container", "service", 
 """Labels that Prometheus or its operator sets on a target; Prometheus would rename ours to ``exported_…``."""
 
 ORIGIN = re.compile(
-    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|discovery|({SOURCE_NAMES}): .+)\)"
+    rf"[A-Z0-9].*[^.]\. \((configuration|polls|changes|verdict|cluster|discovery|problems|({SOURCE_NAMES}): .+)\)"
 )
 
 

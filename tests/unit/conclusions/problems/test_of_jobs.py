@@ -11,10 +11,12 @@ from nomad_exporter.conclusions.problems.problem import Since
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.read.model import Capability, DeploymentStatus, Ending, Outcome
+from nomad_exporter.jobs.read.troubles import Phase
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from tests.support import job_facts
 from tests.support.pages import NOW
-from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
+from tests.support.region_jobs import batch, deploying, gap, given_up, periodic, read, service, unread
 from tests.support.situations import problems_of
 
 
@@ -27,6 +29,29 @@ def test_worst_jobs_of_all_regions_come_first_and_critical_jobs_first_among_equa
 
     assert [problem.name for problem in problems] == ["z/vital", "a/down", "z/starting", "a/degraded", "a/failed"]
     assert problems[0].message == f"{problems[1].message} This is a critical job."
+
+
+CANARY_LOOP = job_facts.group(2, 2, troubles=(job_facts.loop(is_canary=True),))
+FAILED_TASK = job_facts.group(1, 2, troubles=(job_facts.trouble("exited", Phase.GONE),))
+
+
+@pytest.mark.parametrize(
+    ("job", "kind"),
+    [
+        (deploying(groups=(CANARY_LOOP,)), Kind.DEPLOYMENT_FAILING),
+        (deploying(DeploymentStatus.FAILED), Kind.DEPLOYMENT_FAILING),
+        (deploying(DeploymentStatus.FAILED, running=1), Kind.DEPLOYMENT_FAILING),
+        (deploying(DeploymentStatus.FAILED, groups=(FAILED_TASK,)), Kind.JOB_DEGRADED),
+        (deploying(DeploymentStatus.FAILED, running=0), Kind.JOB_DOWN),
+        (job_facts.batch(job_facts.group(0, queued=1)), Kind.JOB_UNPLACEABLE),
+        (job_facts.batch(job_facts.group(0, starting=1, troubles=(job_facts.loop(),))), Kind.JOB_FAULTY),
+        (batch(ending=Ending(Outcome.INTERRUPTED)), Kind.BATCH_JOB_FAILED),
+        (periodic(last_failure=NOW.wall), Kind.PERIODIC_JOB_FAILED),
+        (job_facts.periodic(job_facts.runs(idle_since=NOW.wall - 86400)), Kind.PERIODIC_JOB_OVERDUE),
+    ],
+)
+def test_kind_follows_the_fault_and_not_its_newest_symptom(job, kind):
+    assert [problem.kind for problem in problems_of(jobs=[read(job)])] == [kind]
 
 
 def test_start_at_the_first_read_is_not_exact():

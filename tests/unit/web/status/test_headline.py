@@ -92,7 +92,7 @@ def test_headline_follows_the_nodes(nodes, tone, expected):
         ([read(given_up())], Tone.BAD, "Job shop/payments is down"),
         ([read(service(running=0, starting=1))], Tone.WARN, "Job shop/web does not run yet"),
         ([read(service(running=1))], Tone.WARN, "Job shop/web is degraded"),
-        ([read(batch(ending=Ending(Outcome.FAILURE)))], Tone.WARN, "Job shop/import needs attention"),
+        ([read(batch(ending=Ending(Outcome.FAILURE)))], Tone.WARN, "Job shop/import has failed"),
         ([read(*(given_up(f"a/{n}") for n in range(99)))], Tone.BAD, "Jobs a/0, a/1, a/10 and 96 more are down"),
         ([read(given_up("a/" + "x" * 999))], Tone.BAD, f"Job a/{'x' * 57}… is down"),
         ([read(given_up("a/{names}"))], Tone.BAD, "Job a/{names} is down"),

@@ -1,0 +1,109 @@
+"""How long a job must be broken until that is confirmed. Jobs are read every 30 seconds."""
+
+import pytest
+
+from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.judge.patience import is_confirmed
+from nomad_exporter.jobs.read.model import Ending, Jobs, Outcome, PlacementReason
+from nomad_exporter.jobs.read.troubles import Phase
+from tests.support.job_facts import KEY, NOON, batch, deployment, group, loop, service, system, trouble
+
+INTERVAL = 30
+
+RUNS = service(group(2, 2))
+DOWN = service(group(0, 2))
+STARTING = service(group(0, 2, starting=2))
+PARTLY_RUNNING = service(group(1, 2))
+REPLACING = service(group(1, 2, starting=1))
+
+NO_ROOM = {"queued": 1, "placement_reason": PlacementReason.MEMORY}
+DOES_NOT_FIT = service(group(2, 2, **NO_ROOM), deployment=deployment("running", progress_deadline=3600))
+
+
+def confirmations(*phases, is_autoscaled=False):
+    """Return the seconds after noon of the reads that confirm a problem. A phase is a job and its number of reads."""
+    judged = judge_jobs((), Jobs(by_key={KEY: RUNS}), None, NOON - INTERVAL)
+    confirmed = []
+    for number, job in enumerate(job for job, reads in phases for _ in range(reads)):
+        now = NOON + number * INTERVAL
+        judged = judge_jobs((), Jobs(by_key={KEY: job}), judged, now)
+        if is_confirmed(judged.by_key[KEY], now, now, is_autoscaled=is_autoscaled):
+            confirmed.append(number * INTERVAL)
+    return confirmed
+
+
+def waiting(cause):
+    return service(group(0, 1, starting=1, troubles=(trouble(cause, Phase.STARTING),)))
+
+
+WAITS = {
+    "job that Nomad has given up": (service(group(0, 2), status="dead"), 30),
+    "job that finds no client at all": (service(group(0, 1, **NO_ROOM)), 30),
+    "failed system allocation": (system(group(3), missing_nodes=("c1",)), 30),
+    "failed batch job": (batch(status="dead", ending=Ending(Outcome.FAILURE)), 30),
+    "failed deployment": (service(group(2, 2), deployment=deployment("failed")), 30),
+    "outage that a replacement may end": (DOWN, 60),
+    "version that fits nowhere": (DOES_NOT_FIT, 60),
+    "task that keeps failing": (service(group(1, 2, starting=1, troubles=(loop(),))), 60),
+    "template that waits": (waiting("template_waiting"), 60),
+    "prestart task that does not end": (waiting("prestart_waiting"), 270),
+    "missing allocation": (PARTLY_RUNNING, 270),
+    "allocation whose client may reboot": (service(group(1, 2, **NO_ROOM, troubles=(trouble("node_lost"),))), 270),
+    "slow download": (waiting("unknown"), 570),
+    "start without details": (STARTING, 570),
+    "batch job in the queue": (batch(group(0, **NO_ROOM)), 570),
+    "batch job that is retried": (batch(group(0, starting=1, troubles=(loop(),))), 570),
+}
+"""A broken job, and the seconds from its first read to the read that confirms its problem."""
+
+
+@pytest.mark.parametrize("name", WAITS)
+def test_wait_depends_on_the_evidence(name):
+    job, seconds = WAITS[name]
+
+    assert confirmations((job, 25)) == list(range(seconds, 25 * INTERVAL, INTERVAL))
+
+
+def test_autoscaler_gets_time_to_add_a_client_while_the_job_runs():
+    assert confirmations((DOES_NOT_FIT, 20), is_autoscaled=True) == [570]
+    assert confirmations((service(group(0, 1, **NO_ROOM)), 2), is_autoscaled=True) == [30]
+
+
+def running_in_loop(until):
+    return service(group(1, 1, troubles=(loop(Phase.RUNNING, loop_until=NOON + until),)))
+
+
+NORMAL_WORK = {
+    "update of a single allocation": [(DOWN, 1), (STARTING, 18)],
+    "failure that Nomad repairs": [(DOWN, 2), (STARTING, 2)],
+    "repair of one allocation": [(PARTLY_RUNNING, 7)],
+    "drain of one node after another": [(PARTLY_RUNNING, 1), (REPLACING, 8)] * 12,
+    "task that fails twice and then runs": [(running_in_loop(until=100), 8)],
+}
+
+
+@pytest.mark.parametrize("name", NORMAL_WORK)
+def test_normal_work_is_never_confirmed(name):
+    assert confirmations(*NORMAL_WORK[name], (RUNS, 2)) == []
+
+
+def test_changes_of_the_state_do_not_delay_an_outage():
+    disconnected = service(group(0, 2, disconnected=2))
+
+    assert confirmations((DOWN, 1), (STARTING, 1), (disconnected, 1)) == [60]
+
+
+def test_start_does_not_end_a_confirmed_outage():
+    assert confirmations((DOWN, 3), (STARTING, 2), (RUNS, 1), (STARTING, 1)) == [60, 90, 120]
+
+
+def test_loop_keeps_its_beginning_although_nomad_forgets_it():
+    phases = [(service(group(0, 1, starting=1, troubles=(loop(began=NOON + ago),))), 1) for ago in (0, 20, 50)]
+
+    assert confirmations(*phases) == [60]
+
+
+def test_task_that_runs_between_its_crashes_is_confirmed_before_the_next_read():
+    judged = judge_jobs((), Jobs(by_key={KEY: running_in_loop(until=200)}), None, NOON + 90).by_key[KEY]
+
+    assert [is_confirmed(judged, NOON + 90, NOON + now) for now in (100, 110)] == [False, True]
