@@ -1,15 +1,17 @@
-"""The rules for the state of jobs on a real promtool: one fault is one alert, on time, and normal work is none."""
+"""The rules for the state of jobs on a real promtool: a confirmed problem is one alert, whatever hides it meanwhile."""
 
 import re
+from typing import NamedTuple
 
 import pytest
 import yaml
 
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from tests.support.profiles import share
-from tests.support.rule_tests import START, RuleTest, begun, ended, labelled
+from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import JOB_RULES, load_alerts
+from tools.rules import FILES, JOB_RULES, load_alerts
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -23,34 +25,43 @@ EXPORTER = 'job="nomad",instance="e1",nomad_cluster="prod"'
 REGION = f'{EXPORTER},nomad_region="eu"'
 JOB = f'{REGION},nomad_namespace="shop",nomad_job="web"'
 
-UNREAD = "no read"
-"""A phase in which the exporter serves nothing about jobs, as after a failed scrape or a restart."""
-
-PURGED = "purged"
-"""A phase in which jobs are read, and the job is not among them."""
+JOBS_READ = f'nomad_cluster_jobs{{{REGION},condition="ok"}}'
 
 
-def while_true(phases, is_present):
-    """Return the segments of a series that is 1 in some phases, and absent in the others."""
-    segments = []
-    for phase, minutes in phases:
-        segments += [(1, minutes)] if is_present(phase) else [("stale", 0), (None, minutes - STEP)]
-    return segments
+class Phase(NamedTuple):
+    """The series that an exporter serves for some minutes."""
+
+    series: tuple[str, ...]
+    minutes: float = LONG
+
+    def lasting(self, minutes):
+        return self._replace(minutes=minutes)
 
 
-def course(*phases, kind="service", facts=()):
-    """Return the series of a job that runs until ``START``, and then has each "state condition" for some minutes.
+def state(name, condition="ok", *more):
+    return Phase((JOBS_READ, f'nomad_job_state{{{JOB},state="{name}",condition="{condition}"}}', *more))
 
-    The last phase has no minutes, and lasts. ``facts`` are further series of the job.
-    """
-    timed = [("running ok", START), *phases[:-1], (phases[-1], LONG)]
-    states = {phase for phase, _ in timed} - {UNREAD, PURGED}
-    series = {f'nomad_cluster_jobs{{{REGION},condition="ok"}}': while_true(timed, lambda phase: phase != UNREAD)}
-    for fact in (f'info{{kind="{kind}"}}', *facts):
-        series["nomad_job_" + fact.replace("{", f"{{{JOB},")] = while_true(timed, states.__contains__)
-    for phase in states:
-        state, condition = phase.split()
-        series[f'nomad_job_state{{{JOB},state="{state}",condition="{condition}"}}'] = while_true(timed, phase.__eq__)
+
+def broken(kind, *more, severity="warning", nomad_fault="job", **labels):
+    found = problem(JOB, kind, severity=severity, nomad_fault=nomad_fault, **labels)
+    return state("broken", "faulty", found, *more)
+
+
+RUNNING = state("running")
+PURGED = Phase((JOBS_READ,))
+NO_EXPORTER = Phase(())
+JOB_UNREAD = state("unread", "unknown")
+JOBS_UNREAD = Phase((problem(f'{EXPORTER},nomad_region="unknown"', "jobs_unread"),))
+
+
+def course(*phases, has_stale_markers=True):
+    """Return the series of a job that runs until ``START``, and then has these phases."""
+    timed = [RUNNING.lasting(START), *phases]
+    series = {key: [] for phase in timed for key in phase.series}
+    for phase in timed:
+        absent = [("stale", 0), (None, phase.minutes - STEP)] if has_stale_markers else [(None, phase.minutes)]
+        for key, segments in series.items():
+            segments += [(1, phase.minutes)] if key in phase.series else absent
     return series
 
 
@@ -66,157 +77,114 @@ def always(firing, first=1, last=20):
     return dict.fromkeys(range(round(first), last + 1), firing)
 
 
+def of_second_exporter(series):
+    return {key.replace('"e1"', '"e2"'): values for key, values in series.items()}
+
+
 def as_pair(series):
-    second = {key.replace('"e1"', '"e2"'): values for key, values in series.items()}
-    return labelled(series, 'pod="p1"') | labelled(second, 'pod="p2"')
+    return labelled(series, 'pod="p1",zone="a"') | labelled(of_second_exporter(series), 'pod="p2",zone="b"')
 
 
-FAILED = 'deployment_status{status="failed"}'
-ROLLED_BACK = 'deployment_status{status="rolled_back"}'
-META = 'meta{meta_team="shop"}'
-CRITICAL = "critical{}"
+BOTH = ("warning", "critical")
 
-FAULTS = (
-    ("JobDown", 1, "given_up down", "service", ()),
-    ("JobNotStarting", 10, "starting starting", "service", ()),
-    ("JobNotStarting", 10, "crash_looping faulty", "batch", ()),
-    ("JobDegraded", 5, "partly_running degraded", "service", ()),
-    ("JobUnplaceable", 10, "unplaceable faulty", "batch", ()),
-    ("DeploymentFailed", 1, "deployment_failed faulty", "service", (FAILED,)),
-    ("DeploymentFailed", 1, "deployment_failed degraded", "service", (FAILED,)),
-    ("DeploymentFailed", 1, "rolled_back ok", "service", (ROLLED_BACK,)),
-    ("DeploymentFailed", 1, "unhealthy faulty", "service", ()),
-    ("DeploymentStuck", 1, "deployment_stuck degraded", "service", ()),
-    ("PeriodicJobFailed", 1, "failed faulty", "periodic", ()),
-    ("PeriodicJobOverdue", 5, "overdue faulty", "periodic", ()),
-    ("PeriodicJobOverdue", 5, "run_hangs faulty", "periodic", ()),
-    ("BatchJobFailed", 1, "failed faulty", "batch", ()),
-    ("BatchJobFailed", 1, "interrupted faulty", "parameterized", ()),
-)
-"""An alert, the minutes after which it fires, and the phase, the kind and the facts of the job that raises it."""
-
-LINGERS = {"JobDegraded": 1, "DeploymentFailed": 1}
-"""The minutes for which the expression of an alert still holds after its fault."""
+ALERTS = {
+    Kind.JOB_DOWN: ("JobDown", BOTH),
+    Kind.JOB_STARTING: ("JobNotStarting", BOTH),
+    Kind.JOB_FAULTY: ("JobNotStarting", BOTH),
+    Kind.JOB_DEGRADED: ("JobDegraded", BOTH),
+    Kind.JOB_UNPLACEABLE: ("JobUnplaceable", BOTH),
+    Kind.DEPLOYMENT_FAILING: ("DeploymentFailed", BOTH),
+    Kind.JOB_ROLLED_BACK: ("DeploymentFailed", BOTH),
+    Kind.DEPLOYMENT_STUCK: ("DeploymentStuck", BOTH),
+    Kind.DEPLOYMENT_WAITS: ("DeploymentAwaitsPromotion", ("warning",)),
+    Kind.PERIODIC_JOB_FAILED: ("PeriodicJobFailed", BOTH),
+    Kind.PERIODIC_JOB_OVERDUE: ("PeriodicJobOverdue", BOTH),
+    Kind.BATCH_JOB_FAILED: ("BatchJobFailed", BOTH),
+    Kind.CRITICAL_JOB_STOPPED: ("CriticalJobStopped", ("critical",)),
+}
+"""The alert about each kind of problem, and its severities."""
 
 
-def situations(alert, wait, fault, kind, facts):
-    fires = START + wait
-    ends = fires + 7 + LINGERS.get(alert, 0)
-    name = f"{alert} for {fault}"
-    yield case(
-        f"{name} fires on time, and ends after a stop",
-        course((fault, wait + 2), "stopped ok", kind=kind, facts=facts),
-        {fires - STEP: {}, fires: one(alert), fires + 6: one(alert), ends: {}},
-    )
-    yield case(
-        f"{name} is critical once for a pair",
-        as_pair(course(fault, kind=kind, facts=(*facts, META, CRITICAL))),
-        {fires - STEP: {}, **always(one(alert, "critical"), fires)},
-    )
-    yield case(
-        f"{name} outlasts a restart of the exporter",
-        course((fault, wait + 1), (UNREAD, 2), ("unread unknown", 2), fault, kind=kind, facts=(*facts, META)),
-        always(one(alert), fires, round(fires) + 8),
-    )
+def on_time(kind, alert, severity):
+    suspected = broken(kind.label, severity=severity, is_confirmed=False)
+    series = course(suspected.lasting(2), broken(kind.label, severity=severity).lasting(2), state("stopped"))
+    firing = {6.5: {}, 7.5: one(alert, severity), 13: one(alert, severity), 15: {}}
+    return case(f"confirmed {kind.label} is one {severity} alert for a pair, and ends", as_pair(series), firing)
 
 
-DOWN, DEGRADED, PERIODIC = one("JobDown"), one("JobDegraded"), one("PeriodicJobFailed")
+DOWN, PERIODIC = one("JobDown"), one("PeriodicJobFailed")
+IS_DOWN = broken("job_down")
+MAY_BE_DOWN = broken("job_down", is_confirmed=False)
+RUN_FAILED = broken("periodic_job_failed").lasting(2)
+FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
+STALLED = Phase((problem(REGION, "scheduling_stalled"),))
 
 COURSES = [
     case(
-        "changes of the state do not delay a job that is down",
-        course(("not_running down", 0.5), ("unplaceable down", 3), "given_up down"),
-        {5.5: {}, **always(DOWN, 6)},
-    ),
-    case(
-        "changes of the state do not delay a degraded job",
-        course(("disconnected degraded", 1), ("replacing degraded", 2), "unplaceable degraded"),
-        {9.5: {}, **always(DEGRADED, 10)},
-    ),
-    case(
-        "crash loop with long pauses is one alert",
-        course(*[("not_running down", 2), ("starting starting", 12)] * 2, "not_running down"),
-        always(DOWN, 6, 40),
-    ),
-    case(
-        "crash loop with short pauses is one alert",
-        course(*[("not_running down", 0.5), ("starting starting", 1.5)] * 15, "starting starting"),
-        {14.5: {}, **always(one("JobNotStarting"), 15, 40)},
+        "changes of the cause and of the texts are one alert",
+        course(
+            broken("job_down", cause="node_lost", nomad_fault="clients", summary="a", remedy="a").lasting(2),
+            broken("job_down", cause="exited", summary="b", remedy="b"),
+        ),
+        always(DOWN, 5),
     ),
     case(
         "task that runs for a moment resolves nothing",
-        course(*[("not_running down", 2), ("running ok", 1)] * 5, "not_running down"),
-        always(DOWN, 6),
+        course(*[IS_DOWN.lasting(2), RUNNING.lasting(1)] * 5, IS_DOWN),
+        always(DOWN, 5),
     ),
     case(
-        "crash loop of one allocation is one alert",
-        course(*[("partly_running degraded", 1), ("replacing degraded", 2)] * 3, "replacing degraded"),
-        {9.5: {}, **always(DEGRADED, 10, 30)},
+        "restarted exporter resolves nothing while it reads and waits again",
+        course(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOB_UNREAD.lasting(7), MAY_BE_DOWN),
+        always(DOWN, 5, 30),
     ),
     case(
-        "crashing task that runs during one read does not delay the alert",
-        course(*[("partly_running degraded", 1), ("running ok", 0.5)] * 9, "partly_running degraded", facts=(META,)),
-        {9.5: {}, **always(DEGRADED, 10)},
+        "exporter that restarts without a leader resolves nothing",
+        course(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOBS_UNREAD.lasting(20), RUNNING),
+        {**always(DOWN, 5, 32), 34: {}},
     ),
     case(
-        "crash loops of all allocations in turn are an alert",
-        course(*[("partly_running degraded", 1), ("starting starting", 1)] * 8, "starting starting"),
-        {9.5: {}, **always(DEGRADED, 10)},
+        "another exporter without jobs does not keep an alert",
+        course(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(course(JOBS_UNREAD)),
+        {5: DOWN, 12: {}},
+    ),
+    case("purged job ends", course(IS_DOWN.lasting(2), PURGED), {11: DOWN, 12.5: {}}),
+    case("alert ends with its exporter", course(IS_DOWN.lasting(2), NO_EXPORTER), {11: DOWN, 12.5: {}}),
+    case(
+        "muting a job ends its alert",
+        course(IS_DOWN.lasting(2), state("unread", "unknown", f"nomad_job_muted{{{JOB}}}")),
+        {6: DOWN, 12.5: {}},
     ),
     case(
-        "job that was rolled back can still be degraded",
-        course(("rolled_back ok", 5), "partly_running degraded", facts=(ROLLED_BACK,)),
-        {15: one("DeploymentFailed") | DEGRADED},
-    ),
-    case(
-        "lost scrape does not restart a long wait",
-        course(("starting starting", 8), (UNREAD, 1), "starting starting"),
-        {14.5: {}, 15: one("JobNotStarting")},
-    ),
-    case("purged job ends", course(("given_up down", 2), PURGED), {11: DOWN, 12: {}}),
-    case(
-        "forgotten canaries are a warning, also of a critical job",
-        course("awaiting_promotion ok", facts=(CRITICAL,)),
-        {64.5: {}, 65: one("DeploymentAwaitsPromotion")},
+        "failed deployment of a job that is down is an alert, too",
+        course(broken("job_down", FAILED_DEPLOYMENT)),
+        {5: DOWN | one("DeploymentFailed")},
     ),
     case(
         "failure of a periodic job outlasts garbage collection and a restart, until a run succeeds",
-        course(("failed faulty", 2), (UNREAD, 3), ("scheduled ok", 20), "succeeded ok", kind="periodic"),
-        {**always(PERIODIC, 6, 34), 35: {}},
+        course(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
+        {**always(PERIODIC, 6, 34), 35.5: {}},
     ),
     case(
         "restart does not bring back a failure that a success has ended",
-        course(("failed faulty", 2), ("succeeded ok", 1), (UNREAD, 1), "scheduled ok", kind="periodic"),
+        course(RUN_FAILED, state("succeeded").lasting(1), NO_EXPORTER.lasting(1), state("scheduled")),
         {6: PERIODIC, **always({}, 17, 30)},
     ),
     case(
         "exporter that sees no fault does not hide it",
-        course("given_up down") | {key.replace('"e1"', '"e2"'): value for key, value in course("running ok").items()},
-        {6: DOWN},
+        course(IS_DOWN) | of_second_exporter(course(RUNNING)),
+        {5: DOWN},
     ),
-    case(
-        "exporters that differ in an unknown label are one alert",
-        labelled(course("given_up down", facts=(META,)), 'zone="a"')
-        | labelled(course("given_up down", facts=(META,)), 'zone="b"'),
-        always(DOWN, 6),
-    ),
+    case("waiting work is one alert", as_pair(course(STALLED)), {4.5: {}, 5: one("SchedulingStalled")}),
 ]
 
 HARMLESS = {
-    "rolling update": course(("deploying ok", 30), "running ok"),
-    "update of a single allocation": course(("not_running down", 0.5), ("starting starting", 9), "running ok"),
-    "failure that Nomad repairs": course(("not_running down", 1), ("starting starting", 1), "running ok"),
-    "repair of one allocation": course(("partly_running degraded", 3.5), "running ok"),
-    "drain of one node after another": course("replacing degraded"),
-    "drain with a moment between stop and placement": course(
-        *[("partly_running degraded", 0.5), ("replacing degraded", 4)] * 7, "running ok"
+    "problem that is never confirmed": course(MAY_BE_DOWN),
+    "stop after a failed deployment": course(state("stopped", "ok", FAILED_DEPLOYMENT)),
+    # Prometheus writes no stale markers across its restart, so the last sample stays visible for five minutes.
+    "one bad scrape before a restart of Prometheus": course(
+        MAY_BE_DOWN.lasting(STEP), RUNNING, has_stale_markers=False
     ),
-    "canary": course(("deploying ok", 2), ("awaiting_promotion ok", 30), "running ok"),
-    "stop after a failed deployment": course("stopped ok", facts=(FAILED,)),
-    "job that is purged while it starts": course(("starting starting", 9), PURGED),
-    "batch job that waits and ends well": course(("unplaceable faulty", 9), "succeeded ok", kind="batch"),
-    "run that is a little too long": course(*[("run_hangs faulty", 2), ("succeeded ok", 3)] * 6, "succeeded ok"),
-    "one bad read before a restart of the exporter": course(("not_running down", 0.5), (UNREAD, 4), "running ok"),
 }
 
 
@@ -262,12 +230,11 @@ HARMLESS_REGIONS = {
     "region whose jobs are switched off": region(monitored=NEVER),
     "outage of the servers": region(monitored=ENDS, has_leader=0),
     "removed region": ended(region(), START),
-    "exporter of a pair that does not read jobs": region(monitored=ENDS)
-    | {key.replace('"e1"', '"e2"'): values for key, values in region().items()},
+    "exporter of a pair that does not read jobs": region(monitored=ENDS) | of_second_exporter(region()),
 }
 
 ALL = [
-    *(each for fault in FAULTS for each in situations(*fault)),
+    *(on_time(kind, alert, severity) for kind, (alert, severities) in ALERTS.items() for severity in severities),
     *COURSES,
     *REGIONS,
     *(case(f"{name} raises nothing", each, always({}, 1, 40)) for name, each in (HARMLESS | HARMLESS_REGIONS).items()),
@@ -288,19 +255,20 @@ def test_every_alert_has_a_case():
 
 
 def test_rules_and_texts_use_only_metrics_of_the_exporter():
-    used = set(re.findall(r"\bnomad_(?:job|cluster|agent|exporter_poll)_\w+", JOB_RULES.read_text()))
+    used = set(re.findall(r"\bnomad_(?:job|cluster|agent|problem|exporter_poll)_\w+", JOB_RULES.read_text()))
 
     assert used <= FAMILY_NAMES
 
 
-def test_rules_and_texts_name_only_existing_states_and_conditions():
+def test_rules_and_texts_name_only_existing_states_conditions_and_kinds():
     text = JOB_RULES.read_text()
 
-    def named(pattern):
+    def named(pattern, text=text):
         return {name for found in re.findall(pattern, text) for name in re.findall(r"\w+", found)}
 
-    assert named(r'\bstate[=!~]+"(.*?)"') | named(r"eq \$state (.*?)}}") <= set(JobState)
+    assert named(r'\bstate[=!~]+"(.*?)"') <= set(JobState)
     assert named(r'\bcondition[=!~]+"(.*?)"') <= set(Condition)
+    assert named(r'\bkind[=!~]+"(.*?)"', "".join(file.read_text() for file in FILES)) <= {kind.label for kind in Kind}
 
 
 @pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_alerts([JOB_RULES])}))

@@ -172,10 +172,7 @@ SUMMARIES = {
         "Cluster prod/global has no quorum: 0 of 3 servers respond. Nomad cannot place or replace allocations.",
         "Not responding: s1.global, s2.global, s3.global. Start the servers that are down, and restart no",
     ),
-    ("client killed", "NomadNodeDown"): (
-        "Client c1 of prod/global is down, and was not drained.",
-        "Start its machine or its agent",
-    ),
+    ("server killed", "NomadAgentNotLive"): ("Server s1 is silent.", "The agent, its machine or the network"),
     ("six of ten clients without power", "NomadClientsNotReady"): (
         "6 of 10 clients of prod/global are down or do not reach the servers.",
         "Among them: c",

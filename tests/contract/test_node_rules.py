@@ -11,7 +11,7 @@ import pytest
 from tests.support.node_series import Client, Exporter, Samples, over_time
 from tests.support.profiles import share
 from tests.support.rule_cases import CRITICAL, WARNING
-from tests.support.rule_tests import START, Firing, RuleTest, Series, alert_texts
+from tests.support.rule_tests import START, Firing, RuleTest, Series, alert_texts, problem
 
 EXPORTER = Exporter()
 SECOND = Exporter("e2:9441")
@@ -42,9 +42,18 @@ def as_before(fleet: Iterable[Client]) -> list[Client]:
     return [replace(client, condition="ready", is_behind_nat=False, is_polled=True, drivers={}) for client in fleet]
 
 
+def unconfirmed(*fleet: Client) -> list[Client]:
+    return [replace(client, is_confirmed=False) for client in fleet]
+
+
 def incident(*fleet: Client, exporter: Exporter = EXPORTER, minutes: float = 15) -> Series:
-    """Return the series of clients that all work until the minute ``START``."""
-    return over_time((START, exporter.sees(*as_before(fleet))), (minutes, exporter.sees(*fleet)))
+    """Return the series of clients that all work until the minute ``START``, and whose faults are confirmed later."""
+    wait = 4
+    return over_time(
+        (START, exporter.sees(*as_before(fleet))),
+        (wait, exporter.sees(*unconfirmed(*fleet))),
+        (minutes - wait, exporter.sees(*fleet)),
+    )
 
 
 def during(first: float, last: float, firing: Firing) -> dict[float, Firing]:
@@ -124,7 +133,9 @@ def always_somebody_else(name: str, **fault) -> RuleTest:
     fleet = clients("c", 10, drivers={"docker": True})
 
     def scrape(faulty: Client) -> Samples:
-        return EXPORTER.sees(*(replace(client, **fault) if client is faulty else client for client in fleet))
+        return EXPORTER.sees(
+            *(replace(client, is_confirmed=False, **fault) if client is faulty else client for client in fleet)
+        )
 
     return RuleTest(name, over_time(*((2, scrape(client)) for client in fleet)), during(1, 19, {}))
 
@@ -148,6 +159,8 @@ def on_its_node(instance: str, member: str | None, *, is_live: bool) -> Samples:
     target = f'job="nodes",instance="{instance}"'
     agent = f'{target},nomad_cluster="prod",agent="ubuntu"'
     samples = {f"nomad_exporter_build_info{{{target}}}": 1, f"nomad_agent_live{{{agent}}}": int(is_live)}
+    if not is_live:
+        samples[problem(agent, "client_silent" if member else "agent_silent")] = 1
     if member:
         samples[f'nomad_agent_info{{{agent},member="{member}",nomad_region="global",role="client"}}'] = 1
     return samples
@@ -183,7 +196,11 @@ def ineligible(name: str, fleet: Sequence[Client], firing: Firing) -> RuleTest:
     return RuleTest(name, over_time((125, EXPORTER.sees(*fleet))), {119: {}, 121: firing})
 
 
-OLDER = Exporter(has_conditions=False)
+def restarted(name: str, *phases: tuple[float, Samples]) -> RuleTest:
+    """Return a test in which the exporter restarts, and has these ``phases`` until it confirms a lost client again."""
+    confirmed = (10, EXPORTER.sees(*WORKING, LOST))
+    return RuleTest(name, over_time(confirmed, (2, {}), *phases, confirmed), during(1, 28, {DOWN: 1}))
+
 
 STORIES = [
     lost_until_replaced(),
@@ -193,32 +210,41 @@ STORIES = [
             (15, EXPORTER.sees(Client("w"), LOST, Client("c2", "disconnected"))),
             (10, EXPORTER.sees(Client("w"), Client("c1", "replaced"), Client("c2"), Client("new"))),
         ),
-        {14: {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 17: {MOST_CLIENTS: 1}, 18: {}},
+        {14: {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 18: {MOST_CLIENTS: 1}, 19: {}},
     ),
     always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
     RuleTest(
-        "driver that recovers after nine minutes raises nothing",
+        "driver that recovers before its fault is confirmed raises nothing",
         over_time(
             (START, EXPORTER.sees(Client("c1"))),
-            (9, EXPORTER.sees(Client("c1", drivers=NO_DOCKER))),
+            (9, EXPORTER.sees(Client("c1", drivers=NO_DOCKER, is_confirmed=False))),
             (10, EXPORTER.sees(Client("c1", drivers={"docker": True}))),
         ),
         during(START, 22, {}),
     ),
     always_somebody_else("drivers that start late on one client after the other raise nothing", drivers=NO_DOCKER),
     RuleTest(
-        "client that is replaced within ten minutes raises nothing",
+        "client that is replaced before its loss is confirmed raises nothing",
         over_time(
             (START, EXPORTER.sees(*WORKING, Client("c1"))),
-            (9, EXPORTER.sees(*WORKING, LOST)),
+            (9, EXPORTER.sees(*WORKING, *unconfirmed(LOST))),
             (15, EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("new"))),
         ),
         during(START, 28, {}),
     ),
     RuleTest(
-        "client that is back within ten minutes raises nothing",
-        over_time((9, EXPORTER.sees(*WORKING, LOST)), (10, EXPORTER.sees(*WORKING, Client("c1")))),
-        during(1, 18, {}),
+        "most clients that reboot together raise nothing",
+        over_time(
+            (START, EXPORTER.sees(Client("w"), *clients("c", 3))),
+            (3, EXPORTER.sees(Client("w"), *unconfirmed(*clients("c", 3, "lost")))),
+            (10, EXPORTER.sees(Client("w"), *clients("c", 3))),
+        ),
+        during(1, 17, {}),
+    ),
+    restarted("restart of the exporter resolves no lost client", (8, EXPORTER.sees(*WORKING, *unconfirmed(LOST)))),
+    restarted(
+        "restart of the exporter without a leader resolves no lost client",
+        (8, EXPORTER.sees(has_leader=False, has_seen_nodes=False)),
     ),
     RuleTest(
         "client behind NAT that dies has one warning",
@@ -227,28 +253,21 @@ STORIES = [
     ),
     RuleTest(
         "disconnected client that goes down is never without a warning",
-        over_time((15, EXPORTER.sees(*WORKING, Client("c1", "disconnected"))), (20, EXPORTER.sees(*WORKING, LOST))),
+        over_time(
+            (15, EXPORTER.sees(*WORKING, Client("c1", "disconnected"))),
+            (10, EXPORTER.sees(*WORKING, *unconfirmed(LOST))),
+            (10, EXPORTER.sees(*WORKING, LOST)),
+        ),
         {
             **during(12, 24, {DISCONNECTED: 1}),
-            **during(25, 26, {DISCONNECTED: 1, DOWN: 1}),
-            **during(27, 34, {DOWN: 1}),
+            **during(25, 27, {DISCONNECTED: 1, DOWN: 1}),
+            **during(28, 34, {DOWN: 1}),
         },
     ),
     RuleTest(
         "exporter that remembers a replacement is right",
         incident(*WORKING, LOST) | incident(*WORKING, Client("c1", "replaced"), exporter=SECOND),
         during(START, LATER, {}),
-    ),
-    RuleTest(
-        "older exporter still tells a lost client from a drained one",
-        incident(*WORKING, LOST, Client("c2", "drained"), exporter=OLDER),
-        {LATER: {DOWN: 1}},
-    ),
-    RuleTest(
-        "pair of an older and a newer exporter tells a disconnected client once",
-        incident(*WORKING, Client("c1", "disconnected"), exporter=OLDER)
-        | incident(*WORKING, Client("c1", "disconnected"), exporter=SECOND),
-        {LATER: {DISCONNECTED: 1}},
     ),
     without_a_leader(
         "loss of the leader resolves no lost client",
@@ -263,8 +282,10 @@ STORIES = [
     without_a_leader("loss of the leader does not split the warning about NAT", [BEHIND_NAT], {UNREACHABLE: 1}),
     RuleTest(
         "client that dies together with the leader is not called unreachable",
-        over_time((START, EXPORTER.sees(Client("c1"))), (20, EXPORTER.sees(LOST, has_leader=False))),
-        {START + 11: {}, START + 15: {NOT_LIVE: 1}},
+        over_time(
+            (START, EXPORTER.sees(Client("c1"))), (20, EXPORTER.sees(LOST, has_leader=False, has_seen_nodes=False))
+        ),
+        {START + 11: {NOT_LIVE: 1}},
     ),
     in_two_places("clients of another cluster have the same names", Exporter(cluster="dev")),
     in_two_places("clients of another region have the same names", Exporter("e2:9441", region="us")),
@@ -298,16 +319,8 @@ def test_alerts(complaints: Mapping[str, Sequence[str]], name: str) -> None:
 
 
 TEXTS = {
-    "NomadNodeDown": (
-        [*WORKING, LOST],
-        "Client c1 of prod/global is down, and was not drained.",
-        "First look: `nomad node status -region 'global' -verbose -- 'id-of-c1'`.",
-    ),
-    "NomadNodeDisconnected": (
-        [*WORKING, Client("it's", "disconnected")],
-        "Client it's of prod/global is disconnected. Nomad does not know whether its allocations still run.",
-        r"First look: `nomad node status -region 'global' -verbose -- 'id-of-it'\''s'`.",
-    ),
+    "NomadNodeDown": ([*WORKING, LOST, Client("c2", "lost")], "Summary of c1.", "Remedy for c1."),
+    "NomadNodeDisconnected": ([*WORKING, Client("it's", "disconnected")], "Summary of it's.", "Remedy for it's."),
     "NomadClientsNotReady": (
         [*clients("i", 2, "ineligible"), *clients("c", 3, "lost"), Client("r", "replaced")],
         "3 of 5 clients of prod/global are down or do not reach the servers.",

@@ -17,7 +17,7 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
 from tests.support.profiles import share
 from tests.support.real_tools import require_tool
-from tests.support.rule_cases import CASES, CRITICAL, STATE, WARNING, Case, down, flat, healthy
+from tests.support.rule_cases import CASES, CRITICAL, HOLDS, STATE, WARNING, Case, down, flat, healthy
 from tests.support.rule_tests import (
     START,
     Firing,
@@ -206,11 +206,17 @@ def time_outs() -> Series:
 def exporter_restart() -> Series:
     """Return the series of a dead agent, of which a restarted exporter has no evidence for a moment."""
     blip: Sequence[Segment] = [(0, 20), (1, 1), (0, 60)]
-    return changed(healthy(), ("nomad_agent_live.*agent=.s3", blip), flat("nomad_agent_ready.*agent=.s3", 0))
+    confirmed: Sequence[Segment] = [(1, 20), ("stale", 0), (None, 4), (1, 60)]
+    return changed(
+        healthy(),
+        ("nomad_agent_live.*agent=.s3", blip),
+        flat("nomad_agent_ready.*agent=.s3", 0),
+        ("nomad_problem.*agent_silent", confirmed),
+    )
 
 
 def name_becomes_known() -> Series:
-    """Return a series of c1 with its node ID as ``member``, which ends while the alert about a server is pending."""
+    """Return a series of c1 with its node ID as ``member``, which ends while a server does not respond."""
     labels = 'job="nomad",instance="e1:9441",nomad_cluster="prod",nomad_region="global",agent="c1",role="client"'
     return {f'nomad_agent_info{{{labels},member="0a1b2c3d"}}': [(1, START + 2), ("stale", 0)]}
 
@@ -304,7 +310,7 @@ WHOLE = [
     RuleTest(
         "client whose name becomes known stops no rule",
         incident(NOT_LIVE) | name_becomes_known(),
-        {NOT_LIVE.fires: NOT_LIVE.firing},
+        {START + 3: NOT_LIVE.firing},
     ),
     RuleTest(
         "agent that never responded is a ticket",
@@ -385,6 +391,15 @@ def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
     sizes = {group["name"]: len(group["rules"]) for group in yaml.safe_load(file.read_text())["groups"]}
 
     assert {name: size for name, size in sizes.items() if size > 20} == {}
+
+
+def test_restart_of_prometheus_outlasts_no_wait() -> None:
+    """Prometheus restores only waits of ten minutes or more, and Alertmanager keeps an alert for four minutes."""
+    assert {alert: minutes for alert, minutes in HOLDS.items() if 2 < minutes < 10} == {}
+
+
+def test_every_alert_is_marked_as_ours() -> None:
+    assert {alert["labels"].get("alert_source") for alert in load_alerts()} == {"nomad-exporter"}
 
 
 def test_demo_reads_every_rule_file() -> None:

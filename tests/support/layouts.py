@@ -9,10 +9,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 
-from tests.support.rule_tests import START, Segment, Series
+from tests.support.rule_tests import START, Segment, Series, problem
 
 NOTICED = 1.0
 """Minutes until the servers notice that a client is down."""
+
+CONFIRMED = 4.0
+"""Minutes until an exporter confirms that an agent or a node is dead."""
+
+_DELAYS = {"nomad_node": NOTICED, "nomad_cluster_nodes": NOTICED, "nomad_problem": CONFIRMED}
+"""When the series with these prefixes get their new values."""
 
 
 class Condition(Enum):
@@ -125,7 +131,8 @@ def watch(layout: str, before: Fleet, later: Fleet, minutes: float, cluster: str
             values: list[Segment] = [(first.get(key), START)]
             value = second.get(key)
             values += [("stale", 0)] if value is None and first.get(key) is not None else []
-            delay = NOTICED if key.startswith(("nomad_node", "nomad_cluster_nodes")) and value is not None else 0
+            delays = [minutes for prefix, minutes in _DELAYS.items() if key.startswith(prefix) and value is not None]
+            delay = max(delays, default=0)
             values += [(first.get(key), delay), (value, minutes - START - delay)]
             series[key] = values
     return series
@@ -159,6 +166,12 @@ def _agent(labels: str, machine: Machine, machines: Fleet) -> Iterator[tuple[str
     yield f"nomad_agent_ready{{{labels}}}", int(is_ready)
     info = f'member="{member}",nomad_region="global",role="{machine.role}",version="2.0.5"'
     yield f"nomad_agent_info{{{labels},{info}}}", 1
+    if not machine.is_live:
+        kind = "agent_silent" if machine.role == "server" else "client_silent"
+        yield (
+            problem(f'{labels},nomad_region="global",member="{member}"', kind, summary=f"{machine.name} is silent."),
+            1,
+        )
     if machine.role == "server":
         yield f"nomad_agent_leader_reachable{{{labels}}}", int(has_leader) if machine.is_live else None
 
@@ -201,5 +214,7 @@ def _nodes(labels: str, clients: Fleet) -> Iterator[tuple[str, float | None]]:
         yield f'nomad_node_eligible{{{labels},agent="{client.name}"}}', int(is_eligible)
         condition = NODE_CONDITIONS.get(client.condition, "lost")
         yield f'nomad_node_condition{{{labels},agent="{client.name}",condition="{condition}"}}', 1
+        if condition == "lost":
+            yield problem(f'{labels},agent="{client.name}"', "node_lost"), 1
     for (status, eligible), number in counts.items():
         yield f'nomad_cluster_nodes{{{labels},status="{status}",eligible="{eligible}"}}', number

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 
 from nomad_exporter.nodes.read.node import NODE_STATUSES
-from tests.support.rule_tests import Segment, Series
+from tests.support.rule_tests import Segment, Series, problem
 
 Samples = Mapping[str, float]
 """The value of each series at one time."""
@@ -30,6 +30,8 @@ class Client:
     is_behind_nat: bool = False
     is_polled: bool = True
     drivers: Mapping[str, bool] = field(default_factory=dict)
+    is_confirmed: bool = True
+    """Whether the exporter has confirmed the problems of the client."""
 
     @property
     def status(self) -> str:
@@ -42,15 +44,14 @@ class Client:
 
 @dataclass(frozen=True)
 class Exporter:
-    """An exporter, and the region that it monitors. An older exporter reports no conditions."""
+    """An exporter, and the region that it monitors."""
 
     instance: str = "e1:9441"
     cluster: str = "prod"
     region: str = "global"
-    has_conditions: bool = True
 
-    def sees(self, *clients: Client, has_leader: bool = True) -> Samples:
-        """Return one scrape. Without a leader, it has no series of nodes."""
+    def sees(self, *clients: Client, has_leader: bool = True, has_seen_nodes: bool = True) -> Samples:
+        """Return one scrape. Without a leader, it has no series of nodes, but the problems that were last seen."""
         samples = {
             f'nomad_exporter_build_info{{job="nomad",instance="{self.instance}"}}': 1,
             f"nomad_cluster_has_leader{{{self._labels}}}": int(has_leader),
@@ -62,8 +63,12 @@ class Exporter:
                 samples.update(self._of_agent(client, has_leader=has_leader))
             if has_leader:
                 samples.update(self._of_node(client))
+            if has_leader or has_seen_nodes:
+                samples.update(dict.fromkeys(self._problems_of_node(client), 1))
         if has_leader:
             samples.update(self._counts(clients))
+        else:
+            samples[problem(self._labels, "nodes_unread")] = 1
         return samples
 
     @property
@@ -79,6 +84,19 @@ class Exporter:
         yield f"nomad_agent_live{{{self._agent_labels(client.agent)}}}", int(is_live)
         yield f"nomad_agent_ready{{{self._agent_labels(client.agent)}}}", int(is_live and has_leader)
         yield f'nomad_agent_info{{{self._labels},agent="{client.agent}",member="{member}",role="client"}}', 1
+        if not is_live:
+            labels = f'{self._labels},agent="{client.agent}",member="{member}"'
+            yield problem(labels, "client_silent", is_confirmed=client.is_confirmed), 1
+
+    def _problems_of_node(self, client: Client) -> Iterator[str]:
+        place = f'node_pool="{client.pool}",node_class="{client.node_class}"'
+        labels = f'{self._labels},agent="{client.agent}",{place}'
+        if client.condition in ("lost", "disconnected"):
+            texts = {"summary": f"Summary of {client.agent}.", "remedy": f"Remedy for {client.agent}."}
+            yield problem(labels, f"node_{client.condition}", is_confirmed=client.is_confirmed, **texts)
+        for driver, is_healthy in client.drivers.items():
+            if not is_healthy:
+                yield problem(labels, "driver_unhealthy", is_confirmed=client.is_confirmed, driver=driver)
 
     def _of_node(self, client: Client) -> Iterator[tuple[str, int]]:
         labels = f'{self._labels},agent="{client.agent}"'
@@ -88,9 +106,8 @@ class Exporter:
         yield f'nomad_node_info{{{labels},node_id="id-of-{client.agent}"}}', 1
         if client.own_name:
             yield f'nomad_node_name_info{{{labels},member="{client.own_name}"}}', 1
-        if self.has_conditions:
-            place = f'node_pool="{client.pool}",node_class="{client.node_class}"'
-            yield f'nomad_node_condition{{{labels},condition="{client.condition}",{place}}}', 1
+        place = f'node_pool="{client.pool}",node_class="{client.node_class}"'
+        yield f'nomad_node_condition{{{labels},condition="{client.condition}",{place}}}', 1
         for driver, is_healthy in client.drivers.items():
             yield f'nomad_node_driver_healthy{{{labels},driver="{driver}"}}', int(is_healthy)
             if not is_healthy:

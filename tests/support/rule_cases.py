@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from tests.support.rule_tests import START, Change, Firing, Segment, Series, cluster
+from tests.support.rule_tests import START, Change, Firing, Segment, Series, cluster, problem
 from tools.rules import load_alerts
 
 LENGTH = 60.0
@@ -79,6 +79,7 @@ def not_ready(server: str, reason: str) -> list[Change]:
         (rf"verdict_reason.*agent=.{server}.*ready.*reason=.ok", [("stale", 0)]),
         (rf"verdict_reason.*agent=.{server}.*ready.*{reason}", [(1, LENGTH)]),
         flat(f"nomad_agent_ready.*agent=.{server}", 0),
+        flat(f"nomad_problem.*agent=.{server}.*agent_not_ready.*{reason}", 1),
     ]
 
 
@@ -88,6 +89,7 @@ def down(clients: str, condition: str = "lost") -> list[Change]:
         flat(f"node_status.*agent=.c[{clients}].*down", 1),
         flat(f"node_status.*agent=.c[{clients}].*ready", 0),
         flat(f"node_condition.*agent=.c[{clients}].*{condition}", 1),
+        flat(f"nomad_problem.*agent=.c[{clients}].*node_{condition}", 1),
         flat("nomad_cluster_nodes.*ready.*true", 4 - len(clients)),
     ]
 
@@ -130,6 +132,7 @@ CASES = [
         "NomadRegionLost",
         WARNING,
         [flat("nomad_agent_members.*west.*alive", 0), flat("nomad_agent_members.*west.*failed", 3)],
+        delay=3,
     ),
     Case(
         "NomadVersionSkew",
@@ -140,7 +143,7 @@ CASES = [
         ],
     ),
     Case("NomadClientsNotReady", WARNING, down("12"), others={("NomadNodeDown", WARNING): 2}),
-    Case("NomadClientsNotReady", CRITICAL, down("123")),
+    Case("NomadClientsNotReady", CRITICAL, down("123"), others={("NomadNodeDown", WARNING): 3}),
     Case("NomadNodeDown", WARNING, down("1")),
     Case("NomadNodeDisconnected", WARNING, down("1", "disconnected")),
     Case(
@@ -148,9 +151,14 @@ CASES = [
         WARNING,
         [("nomad_cluster_nodes.*true", [(1, 200)]), ("nomad_cluster_nodes.*false", [(3, 200)])],
     ),
-    Case("NomadClientsUnreachable", WARNING, [flat("nomad_agent_live.*agent=.c1", 0)], delay=5, has_better_view=True),
-    Case("NomadDriverUnhealthy", WARNING, [flat("driver_healthy.*agent=.c1", 0), flat("driver_failing", 1)], delay=5),
-    Case("NomadAgentNotLive", WARNING, [flat("nomad_agent_live.*agent=.s3", 0)], has_better_view=True),
+    Case("NomadClientsUnreachable", WARNING, [flat("nomad_agent_live.*agent=.c1", 0)], delay=8, has_better_view=True),
+    Case("NomadDriverUnhealthy", WARNING, [flat("nomad_problem.*agent=.c1.*driver_unhealthy", 1)]),
+    Case(
+        "NomadAgentNotLive",
+        WARNING,
+        [flat("nomad_agent_live.*agent=.s3", 0), flat("nomad_problem.*agent=.s3.*agent_silent", 1)],
+        has_better_view=True,
+    ),
     Case("NomadLeaderContactLost", WARNING, not_ready("s2", "leader_contact_lost"), has_better_view=True),
     Case("NomadApplyLag", WARNING, not_ready("s2", "raft_apply_lag"), has_better_view=True),
     Case("NomadGossipUnhealthy", WARNING, [flat("serf_health_score.*agent=.s2", 2)]),
@@ -199,6 +207,11 @@ CASES = [
 
 _AGENTS = ("s1", "s2", "s3", "c1", "c2", "c3", "c4")
 
+
+def _about(agent: str) -> str:
+    return f'ABOUT,nomad_region="global",agent="{agent}"'
+
+
 ABSENT_AT_FIRST = (
     *(f'nomad_node_condition{{ABOUT,nomad_region="global",agent="c{number}",condition="lost"}}' for number in "123"),
     'nomad_node_condition{ABOUT,nomad_region="global",agent="c1",condition="disconnected"}',
@@ -217,7 +230,12 @@ ABSENT_AT_FIRST = (
     'nomad_exporter_poll_failing{ABOUT,agent="s2",source="self",reason="unauthorized"}',
     'nomad_exporter_poll_failing{ABOUT,agent="c1",source="self",reason="unauthorized"}',
     *(f'nomad_exporter_poll_failing{{ABOUT,agent="{agent}",source="health",reason="proxy"}}' for agent in _AGENTS),
-    'nomad_node_driver_failing{ABOUT,nomad_region="global",agent="c1",driver="docker"}',
+    *(problem(_about(f"c{number}"), "node_lost") for number in "123"),
+    problem(_about("c1"), "node_disconnected"),
+    problem(_about("c1"), "driver_unhealthy", driver="docker"),
+    problem(_about("s2"), "agent_not_ready", member="s2", cause="leader_contact_lost"),
+    problem(_about("s2"), "agent_not_ready", member="s2", cause="raft_apply_lag"),
+    problem(_about("s3"), "agent_silent", member="s3"),
 )
 """Series that only appear during an incident."""
 

@@ -239,6 +239,13 @@ def _server(about: str, agent: str, *, is_leader: bool) -> Mapping[str, float | 
     }
 
 
+def problem(labels: str, kind: str, *, is_confirmed: bool = True, **more: str) -> str:
+    """Return the series of a problem. ``labels`` name the exporter, the region and the subject."""
+    own = {"kind": kind, "confirmed": str(is_confirmed).lower(), **more}
+    formatted = ",".join(f'{name}="{value}"' for name, value in own.items())
+    return f"nomad_problem_start_timestamp_seconds{{{labels},{formatted}}}"
+
+
 Change = tuple[str, Sequence[Segment]]
 """A regular expression for series, and their values after the start."""
 
