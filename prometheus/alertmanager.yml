@@ -1,140 +1,210 @@
-# An example for Alertmanager 0.22 and later. It sends critical alerts and warnings to different receivers. While the
-# alert about a cause fires, it suppresses the alerts about the effects.
-# Nobody is notified until you fill in the receivers. If you already run Alertmanager, copy the routes and the inhibit
-# rules into your own file.
+# A configuration for Alertmanager 0.22 and later, with which each receiver gets one notification for one fault.
+# Nobody is notified until you fill in the receivers. docs/notifications.md explains this file.
+#
+# If you already run Alertmanager, merge this file into your own:
+#
+# 1. Copy nomad-exporter.tmpl beside your file, and add it to `templates`.
+# 2. Copy the route for alert_source="nomad-exporter", with all routes below it, to the top of your `route.routes`.
+# 3. Add alert_source!="nomad-exporter" to `source_matchers` and `target_matchers` of each of your own inhibit rules.
+#    Otherwise Alertmanager's stock rule lets a critical alert about one Nomad job hide the warnings about other jobs.
+# 4. Copy the inhibit rules and the receivers.
+templates:
+  - nomad-exporter.tmpl
+
 route:
-  receiver: tickets
-  # All warnings about the agents and nodes of a region are one notification, however many clients they concern.
-  # The warnings from the region's telemetry have no label `job`, so they are a second notification.
-  group_by: [cluster, job, nomad_cluster, nomad_region]
-  # Alerts arrive in any order. The wait gives a cause the time to arrive and inhibit its effects.
-  group_wait: 1m
-  group_interval: 5m
-  repeat_interval: 12h
+  receiver: tickets # for alerts that are not the exporter's, whatever their severity
+  group_by: [alertname]
   routes:
-    # To send the alerts about a team's Nomad jobs to that team, start the exporter with --poll.jobs-meta team, and add:
-    #
-    # - matchers: [meta_team="shop"]
-    #   receiver: shop
-    #   group_by: [alertname, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-    #   group_wait: 10s
+    # The first level below this route chooses the group, which is one notification. The second chooses the receivers.
+    - matchers: [alert_source="nomad-exporter"]
+      receiver: tickets
+      # The label `cluster` matters only if you set it as an external label of each Prometheus.
+      group_by: [cluster, nomad_cluster, nomad_region, nomad_fault]
+      # The alerts about one fault fire within 15 seconds, in any order.
+      group_wait: 20s
+      group_interval: 20s
+      repeat_interval: 12h
+      routes:
+        # These alerts are only shown, in Alertmanager and in the dashboards.
+        - matchers: [severity="info"]
+          receiver: nobody
 
-    # Each Nomad job has its own notifications, so that they neither wait for those about other jobs nor hide among them.
-    - matchers: [nomad_job!="", severity="critical"]
-      receiver: pager
-      group_by: [alertname, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-      group_wait: 10s
-      repeat_interval: 1h
-    - matchers: [alertname=~"NomadJobDown|NomadDeploymentFailed|NomadDeploymentStuck|NomadDeploymentAwaitsPromotion|NomadPeriodicJobFailed|NomadPeriodicJobOverdue|NomadBatchJobFailed", severity="warning"]
-      group_by: [alertname, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-      group_wait: 10s
-    # A lost client or a full cluster raises these warnings for many jobs at once, so each name is one notification.
-    - matchers: [alertname=~"NomadJobNotStarting|NomadJobDegraded|NomadJobUnplaceable", severity="warning"]
-      group_by: [alertname, cluster, job, nomad_cluster, nomad_region]
-    # A short wait is enough, because the critical alert about a cause fires before those about its effects.
-    - matchers: [severity="critical"]
-      receiver: pager
-      group_wait: 10s
-      repeat_interval: 1h
-    # These alerts are only shown, in Alertmanager and in the dashboards.
-    - matchers: [severity="info"]
-      receiver: nobody
+        # An outage of the servers has no other critical alert to wait for.
+        - matchers: [nomad_fault="servers", severity="critical"]
+          receiver: pager
+          group_wait: 10s
+          repeat_interval: 1h
 
+        # These symptoms are usually inhibited by their cause, and can outlast it for a moment. Alertmanager looks at
+        # them only every five minutes, so it rarely does so in that moment.
+        - matchers:
+            - alertname=~"NomadNoFailureTolerance|NomadVotersMissing|NomadServersNotConverging|NomadClientsNotReady"
+            - severity="warning"
+          group_interval: 5m
+
+        # A fault that many jobs can share, such as a dead client, is one group together with all jobs that it hits.
+        - matchers: [nomad_fault=~"servers|clients|drivers|capacity|scheduler"]
+          routes: &nomad_receivers
+            - matchers: [severity="critical"]
+              receiver: pager
+              repeat_interval: 1h
+              continue: true # so that the job's team is notified, too
+            # To notify a team of its Nomad jobs, start the exporter with --poll.jobs-meta team, and add here:
+            # - matchers: [meta_team="shop"]
+            #   receiver: shop
+
+        # A job's own fault is one group, together with the alerts from the telemetry of that job.
+        - matchers: [nomad_job!=""]
+          group_by: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
+          group_wait: 10s
+          group_interval: 10s
+          routes: *nomad_receivers
+
+        # Each other alert is one group for its region, however many agents it concerns.
+        - group_by: [alertname, cluster, job, nomad_cluster, nomad_region]
+          group_interval: 1m
+          routes: *nomad_receivers
+
+# Add, for example, slack_configs, email_configs or pagerduty_configs, and let them use the template:
+#
+#    slack_configs:
+#      - api_url: https://hooks.slack.com/services/YOUR/WEBHOOK
+#        title: '{{ template "nomad_exporter.title" . }}'
+#        fallback: '{{ template "nomad_exporter.title" . }}'
+#        text: '{{ template "nomad_exporter.text" . }}'
+#        mrkdwn_in: [pretext]
+#        send_resolved: true
 receivers:
-  - name: pager # for critical alerts; add, for example, pagerduty_configs, opsgenie_configs or webhook_configs
-  - name: tickets # for warnings; add, for example, slack_configs or email_configs
+  - name: pager # for critical alerts
+  - name: tickets # for warnings
   - name: nobody
 
-# The label `cluster` matters only if you set it as an external label of each Prometheus.
 # A label that is missing on both sides counts as equal, so each rule demands the labels that name its scope.
+# No cause inhibits the alerts about the state of a job, because the pager and the job's team must still get them.
 inhibit_rules:
   # A critical alert says more than the warning about the same thing. Agents of different exporters can have the same
   # label `agent`, so `member` must be equal, too.
-  - source_matchers: [alertname=~"Nomad.+", severity="critical"]
-    target_matchers: [alertname=~"Nomad.+", severity="warning"]
+  - source_matchers: [alert_source="nomad-exporter", severity="critical"]
+    target_matchers: [alert_source="nomad-exporter", severity="warning"]
     equal: [alertname, cluster, job, nomad_cluster, nomad_region, agent, member, nomad_namespace, nomad_job]
 
-  # Without an exporter, everything that is known about Nomad is out of date.
-  - source_matchers: [alertname="NomadExporterDown", severity="critical", job!=""]
-    target_matchers: [alertname=~"Nomad.+", alertname!="NomadExporterDown", job!=""]
-    equal: [cluster, job]
-
-  # One fault of the exporter fails the polls of all agents.
-  - source_matchers: [alertname="NomadAllPollsFailing", nomad_cluster!=""]
-    target_matchers: [alertname="NomadPollFailing", nomad_cluster!=""]
+  # One fault of the exporter fails the polls of all agents, and the reads of jobs.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadAllPollsFailing", nomad_cluster!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname=~"NomadPollFailing|NomadJobsUnread"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # If polls fail, the Nomad jobs usually cannot be read for the same reason.
-  - source_matchers: [alertname=~"NomadAllPollsFailing|NomadPollFailing", nomad_cluster!=""]
-    target_matchers: [alertname="NomadJobsUnread", nomad_cluster!=""]
+  # Without an exporter, everything that is known about Nomad is out of date.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadExporterDown", severity="critical", job!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname!="NomadExporterDown"]
+    equal: [cluster, job]
+
+  # Two clusters with one name contradict each other.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadTwoLeaders", nomad_cluster!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadConflictingViews"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # Without a quorum there is no leader.
-  - source_matchers: [alertname="NomadQuorumLost", nomad_cluster!=""]
-    target_matchers: [alertname="NomadNoLeader", nomad_cluster!=""]
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadQuorumLost", nomad_cluster!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadNoLeader"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a leader, the servers accept no heartbeat, and the other alerts about servers add nothing.
-  # The alerts about certificates are not inhibited, because an expired certificate may be the cause.
-  - source_matchers: [alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
+  # Without a leader, no client is ready, and the other alerts about servers add nothing. A dead client is still sent.
+  # So are the alerts about certificates, because an expired certificate may be the cause.
+  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
     target_matchers:
-      - alertname=~"NomadClientsNotReady|NomadClientsUnreachable|NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping"
-      - nomad_cluster!=""
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadClientsNotReady|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping"
+    equal: [cluster, job, nomad_cluster, nomad_region]
+  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadAgentNotLive", nomad_fault="servers"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a working leader, nothing is placed. The alerts from Nomad's own telemetry have no label `job`.
-  - source_matchers: [alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs", nomad_cluster!=""]
-    target_matchers: [alertname=~"NomadAllocationsQueued|NomadAllocationsFailing|NomadAllocationsUnknown|NomadEvaluationsWaiting", nomad_cluster!=""]
+  # Without a working leader, jobs cannot be read, and nothing is scheduled.
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"
+      - nomad_cluster!=""
+    target_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadJobsUnread|NomadJobsIncomplete|NomadSchedulingStalled"
+    equal: [cluster, job, nomad_cluster, nomad_region]
+
+  # If nothing is scheduled, the telemetry shows work that waits. Alerts from telemetry have no label `job`.
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs|NomadSchedulingStalled"
+      - nomad_cluster!=""
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadEvaluationsWaiting"]
+    equal: [cluster, nomad_cluster, nomad_region]
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"
+      - nomad_cluster!=""
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadAllocationsQueued"]
     equal: [cluster, nomad_cluster, nomad_region]
 
-  # Without a working leader, nothing is replaced, deployed or launched. NomadJobDown is still sent.
-  - source_matchers: [alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs", nomad_cluster!=""]
-    target_matchers:
-      - alertname=~"NomadJobNotStarting|NomadJobDegraded|NomadJobUnplaceable|NomadDeploymentStuck|NomadPeriodicJobOverdue|NomadJobsUnread|NomadJobsIncomplete"
+  # The first alert about a broken server names it. The other servers report the same server as failed much later.
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag"
+      - nomad_fault="servers"
+      - member!=""
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadServerFailed"]
+    equal: [cluster, job, nomad_cluster, nomad_region, member]
+
+  # An alert that names a broken server says more than the symptoms of the region, which name none.
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag|NomadServerFailed"
+      - nomad_fault="servers"
       - nomad_cluster!=""
+    target_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadNoFailureTolerance|NomadVotersMissing|NomadServersNotConverging"
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Two clusters with one name contradict each other.
-  - source_matchers: [alertname="NomadTwoLeaders", nomad_cluster!=""]
-    target_matchers: [alertname="NomadConflictingViews", nomad_cluster!=""]
-    equal: [cluster, job, nomad_cluster, nomad_region]
-
-  # The loss of most clients is one incident. If only a few clients are lost, the warnings that name them are sent.
-  - source_matchers: [alertname="NomadClientsNotReady", severity="critical", nomad_cluster!=""]
-    target_matchers: [alertname=~"NomadNodeDown|NomadNodeDisconnected", nomad_cluster!=""]
+  # An alert that names a lost client says more than their count. The critical alert about most clients is still sent.
+  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadNodeDown|NomadNodeDisconnected", agent!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadClientsNotReady", severity="warning"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # When a disconnected client goes down, both warnings can fire for a moment.
-  - source_matchers: [alertname="NomadNodeDown", agent!=""]
-    target_matchers: [alertname="NomadNodeDisconnected", agent!=""]
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadNodeDown", agent!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadNodeDisconnected"]
     equal: [cluster, job, nomad_cluster, nomad_region, agent]
 
-  # A task restarts after it was killed for lack of memory. No other alert names that cause, so nothing inhibits it.
-  - source_matchers: [alertname="NomadTaskOutOfMemory", task!=""]
-    target_matchers: [alertname="NomadTaskRestarting", task!=""]
+  # A task restarts after it was killed for lack of memory.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadTaskOutOfMemory", task!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadTaskRestarting"]
     equal: [severity, cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task]
 
-  # Of the alerts about one Nomad job, only the worst is sent. Its text names a failed deployment or placement.
-  - source_matchers: [alertname="NomadJobDown", nomad_job!=""]
-    target_matchers: [alertname="NomadJobNotStarting", nomad_job!=""]
-    equal: [severity, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-  - source_matchers: [alertname=~"NomadJobDown|NomadJobNotStarting", nomad_job!=""]
-    target_matchers: [alertname="NomadJobDegraded", nomad_job!=""]
-    equal: [severity, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-  - source_matchers: [alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded", nomad_job!=""]
-    target_matchers: [alertname=~"NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck", nomad_job!=""]
-    equal: [severity, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
+  # Of the alerts about one fault of one Nomad job, only the worst is sent.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadJobDown", nomad_job!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobNotStarting"]
+    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
+  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadJobDown|NomadJobNotStarting", nomad_job!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDegraded"]
+    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
+  - source_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded"
+      - nomad_job!=""
+    target_matchers:
+      - alert_source="nomad-exporter"
+      - alertname=~"NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck"
+    equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
 
   # The state of a Nomad job says more than what the telemetry suggests about the same job. An alert from telemetry is
   # still sent if you have given it a higher severity.
   - source_matchers:
-      - &states alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded|NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck|NomadPeriodicJobFailed|NomadPeriodicJobOverdue|NomadBatchJobFailed"
+      - alert_source="nomad-exporter"
+      - &nomad_states alertname=~"NomadJobDown|NomadJobNotStarting|NomadJobDegraded|NomadJobUnplaceable|NomadDeploymentFailed|NomadDeploymentStuck|NomadPeriodicJobFailed|NomadPeriodicJobOverdue|NomadBatchJobFailed|NomadCriticalJobStopped"
       - severity="critical"
       - nomad_job!=""
     target_matchers:
-      - &guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadAllocationsUnknown|NomadTaskRestarting"
-      - nomad_job!=""
+      - alert_source="nomad-exporter"
+      - &nomad_guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadAllocationsUnknown|NomadTaskRestarting"
     equal: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-  - source_matchers: [*states, severity="warning", nomad_job!=""]
-    target_matchers: [*guesses, severity!="critical", nomad_job!=""]
+  - source_matchers: [alert_source="nomad-exporter", *nomad_states, severity="warning", nomad_job!=""]
+    target_matchers: [alert_source="nomad-exporter", *nomad_guesses, severity!="critical"]
     equal: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]

@@ -16,6 +16,7 @@ DIRECTORY_OF_ORIGINALS = {
     "deploy/nomad/telemetry.hcl": "nomad",
     "prometheus/*.rules.yml": "prometheus",
     "prometheus/alertmanager.yml": "alertmanager",
+    "prometheus/*.tmpl": "alertmanager",
     "grafana/*.json": "grafana/dashboards",
 }
 ORIGINALS = {

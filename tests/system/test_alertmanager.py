@@ -1,4 +1,4 @@
-"""The example for Alertmanager: a cause inhibits its effects, and never those of another cluster."""
+"""The routes and inhibit rules for Alertmanager: one fault is one notification, and hides no other fault."""
 
 from __future__ import annotations
 
@@ -10,67 +10,119 @@ from pathlib import Path
 import pytest
 import yaml
 
-from nomad_exporter.config.jobs import JobsConfig
-from tests.support.alertmanager import CONFIG, Alertmanager, Labels, receiver_of, running_alertmanager
+from tests.support.alertmanager import CONFIG, TEMPLATE, Alertmanager, Labels, receiver_of, running_alertmanager
 from tests.support.real_tools import require_tool
-from tests.support.waiting import eventually
+from tests.support.waiting import eventually, eventually_equal
 from tools.rules import JOB_RULES, load_alerts
 
+MANUAL = (CONFIG.parents[1] / "docs/notifications.md").read_text()
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
+OURS = 'alert_source="nomad-exporter"'
 
 
 @pytest.fixture(scope="module")
-def alertmanager(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Alertmanager]:
-    with running_alertmanager(tmp_path_factory.mktemp("alertmanager")) as started:
+def config(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return our configuration with the documented route for the team shop, at the place that its comment shows."""
+    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", MANUAL, re.DOTALL)
+    text = CONFIG.read_text()
+    for line in documented.splitlines():
+        assert text.count(f"# {line}\n") == 1
+        text = text.replace(f"# {line}\n", f"{line}\n")
+    file = tmp_path_factory.mktemp("alertmanager") / CONFIG.name
+    file.write_text(text.replace("\nreceivers:\n", "\nreceivers:\n  - name: shop\n"))
+    return file
+
+
+@pytest.fixture(scope="module")
+def alertmanager(config: Path) -> Iterator[Alertmanager]:
+    with running_alertmanager(config.parent, config) as started:
         yield started
 
 
-def alert(name: str, severity: str = "critical", **labels: str) -> Labels:
-    return {"alertname": name, "severity": severity, **labels}
+@pytest.fixture
+def scope(request: pytest.FixtureRequest) -> Labels:
+    """Return a label that keeps the alerts of one test apart from those of the others."""
+    return {"cluster": re.sub(r"\W", "_", request.node.name)}
 
 
-NO_LEADER = alert("NomadNoLeader", **CLUSTER)
-LATE_CLIENTS = alert("NomadClientsNotReady", **CLUSTER)
-NO_EXPORTER = alert("NomadExporterDown")
+def alert(name: str, severity: str = "warning", **labels: str) -> Labels:
+    """Return an alert from an exporter about the region prod/eu. An empty value removes a label."""
+    everything = {"alertname": name, "severity": severity, "alert_source": "nomad-exporter", "job": "nomad", **CLUSTER}
+    return {label: value for label, value in (everything | labels).items() if value}
+
+
+def of_servers(name: str, severity: str = "warning", **labels: str) -> Labels:
+    return alert(name, severity, nomad_fault="servers", **labels)
+
+
+def of_server(name: str, server: str = "s1") -> Labels:
+    return of_servers(name, agent=server, member=server)
+
+
+def of_clients(name: str, severity: str = "warning", **labels: str) -> Labels:
+    return alert(name, severity, nomad_fault="clients", **labels)
 
 
 def of_job(name: str, severity: str = "warning", **labels: str) -> Labels:
-    """Return an alert about the job shop/web, unless ``labels`` say otherwise."""
-    return alert(name, severity, **{**CLUSTER, "nomad_namespace": "shop", "nomad_job": "web", **labels})
+    """Return an alert about a fault of the job shop/web itself, unless ``labels`` say otherwise."""
+    return alert(name, severity, **{"nomad_fault": "job", "nomad_namespace": "shop", "nomad_job": "web", **labels})
 
 
+def from_telemetry(name: str, severity: str = "warning", **labels: str) -> Labels:
+    return of_job(name, severity, job="", nomad_fault="", **labels)
+
+
+def foreign(labels: Labels) -> Labels:
+    """Return an alert of somebody else's rule, with the same name and labels as ours."""
+    return {label: value for label, value in labels.items() if label != "alert_source"}
+
+
+NO_LEADER = of_servers("NomadNoLeader", "critical")
+NO_QUORUM = of_servers("NomadQuorumLost", "critical")
+DEAD_SERVER = of_server("NomadAgentNotLive")
+FAILED_SERVER = of_servers("NomadServerFailed", member="s1")
+NO_TOLERANCE = of_servers("NomadNoFailureTolerance")
+MOST_CLIENTS = of_clients("NomadClientsNotReady", "critical")
+SOME_CLIENTS = of_clients("NomadClientsNotReady")
+NODE_DOWN = of_clients("NomadNodeDown", agent="c1")
+DISCONNECTED = of_clients("NomadNodeDisconnected", agent="c1")
+SILENT_CLIENT = of_clients("NomadAgentNotLive", agent="c1", member="c1")
+STALLED = alert("NomadSchedulingStalled", nomad_fault="scheduler")
+WAITING_EVALUATIONS = alert("NomadEvaluationsWaiting", job="")
+NO_EXPORTER = alert("NomadExporterDown", "critical", nomad_cluster="", nomad_region="")
+UNREAD = alert("NomadJobsUnread")
 JOB_DOWN = of_job("NomadJobDown")
 CRITICAL_JOB_DOWN = of_job("NomadJobDown", "critical")
-NODE_DOWN = alert("NomadNodeDown", "warning", agent="c1", **CLUSTER)
-DISCONNECTED = alert("NomadNodeDisconnected", "warning", agent="c1", **CLUSTER)
-OUT_OF_MEMORY = of_job("NomadTaskOutOfMemory", nomad_job="leak", task_group="api", task="app")
+OUT_OF_MEMORY = from_telemetry("NomadTaskOutOfMemory", task_group="api", task="app")
 RESTARTING = {**OUT_OF_MEMORY, "alertname": "NomadTaskRestarting"}
 
 INHIBITED = {
-    "no leader, unreachable clients": (NO_LEADER, alert("NomadClientsUnreachable", "warning", **CLUSTER)),
-    "no leader, unknown allocations": (NO_LEADER, of_job("NomadAllocationsUnknown", nomad_job="edge")),
-    "most clients, disconnected client": (LATE_CLIENTS, DISCONNECTED),
+    "critical alert, warning": (MOST_CLIENTS, SOME_CLIENTS),
+    "every poll, one reason": (alert("NomadAllPollsFailing", "critical"), alert("NomadPollFailing", reason="proxy")),
+    "every poll, unread jobs": (alert("NomadAllPollsFailing", "critical"), UNREAD),
+    "no exporter, any agent": (NO_EXPORTER, SILENT_CLIENT),
+    "no exporter, one exporter": (NO_EXPORTER, {**NO_EXPORTER, "severity": "warning", "instance": "e1"}),
+    "two leaders, conflicting views": (alert("NomadTwoLeaders", "critical"), alert("NomadConflictingViews")),
+    "no quorum, no leader": (NO_QUORUM, NO_LEADER),
+    "no quorum, dead server": (NO_QUORUM, DEAD_SERVER),
+    "no leader, most clients": (NO_LEADER, MOST_CLIENTS),
+    "no leader, lost contact": (NO_LEADER, of_server("NomadLeaderContactLost")),
+    "no leader, lag": (NO_LEADER, of_server("NomadApplyLag")),
+    "no leader, unread jobs": (NO_LEADER, UNREAD),
+    "no leader, incomplete jobs": (NO_LEADER, alert("NomadJobsIncomplete")),
+    "no leader, queued allocations": (NO_LEADER, from_telemetry("NomadAllocationsQueued")),
+    "hanging leader, stalled scheduling": (of_servers("NomadLeaderHangs", "critical"), STALLED),
+    "stalled scheduling, waiting evaluations": (STALLED, WAITING_EVALUATIONS),
+    "dead server, failed server": (DEAD_SERVER, FAILED_SERVER),
+    "dead server, no tolerance": (DEAD_SERVER, NO_TOLERANCE),
+    "lost contact, failed server": (of_server("NomadLeaderContactLost"), FAILED_SERVER),
+    "lag, no tolerance": (of_server("NomadApplyLag"), NO_TOLERANCE),
+    "failed server, missing voters": (FAILED_SERVER, of_servers("NomadVotersMissing")),
+    "failed server, no convergence": (FAILED_SERVER, of_servers("NomadServersNotConverging")),
+    "dead client, some clients": (NODE_DOWN, SOME_CLIENTS),
+    "disconnected client, some clients": (DISCONNECTED, SOME_CLIENTS),
     "dead client, disconnected before": (NODE_DOWN, DISCONNECTED),
     "out of memory, restarts": (OUT_OF_MEMORY, RESTARTING),
-    "no leader, late clients": (NO_LEADER, LATE_CLIENTS),
-    "no leader, lost contact": (NO_LEADER, alert("NomadLeaderContactLost", "warning", agent="s1", **CLUSTER)),
-    "no leader, lag": (NO_LEADER, alert("NomadApplyLag", "warning", agent="s1", **CLUSTER)),
-    "no leader, queued job": (NO_LEADER, alert("NomadAllocationsQueued", "warning", nomad_job="web", **CLUSTER)),
-    "no quorum, no leader": (alert("NomadQuorumLost", **CLUSTER), NO_LEADER),
-    "most clients, dead client": (LATE_CLIENTS, alert("NomadNodeDown", "warning", agent="c1", **CLUSTER)),
-    "no exporter, any agent": (NO_EXPORTER, alert("NomadAgentNotLive", "warning", agent="c1", **CLUSTER)),
-    "no exporter, one exporter": (NO_EXPORTER, alert("NomadExporterDown", "warning", instance="e1")),
-    "every poll, one reason": (
-        alert("NomadAllPollsFailing", **CLUSTER),
-        alert("NomadPollFailing", "warning", reason="proxy", **CLUSTER),
-    ),
-    "critical alert, warning": (LATE_CLIENTS, {**LATE_CLIENTS, "severity": "warning"}),
-    "no leader, overdue job": (NO_LEADER, of_job("NomadPeriodicJobOverdue")),
-    "no leader, unread jobs": (NO_LEADER, alert("NomadJobsUnread", "warning", **CLUSTER)),
-    "failed polls, unread jobs": (
-        alert("NomadPollFailing", "warning", reason="timeout", **CLUSTER),
-        alert("NomadJobsUnread", "warning", **CLUSTER),
-    ),
     "job down, not starting": (JOB_DOWN, of_job("NomadJobNotStarting")),
     "job down, degraded": (CRITICAL_JOB_DOWN, of_job("NomadJobDegraded", "critical")),
     "job not starting, stuck deployment": (of_job("NomadJobNotStarting"), of_job("NomadDeploymentStuck")),
@@ -78,59 +130,81 @@ INHIBITED = {
 }
 
 KEPT = {
+    "one failing poll, unread jobs": (alert("NomadPollFailing", reason="tls"), UNREAD),
+    "no exporter, another scrape job": (NO_EXPORTER, {**SILENT_CLIENT, "job": "nomad-nodes"}),
+    "no quorum, dead client": (NO_QUORUM, NODE_DOWN),
+    "no quorum, silent client": (NO_QUORUM, SILENT_CLIENT),
+    "no quorum, unreachable clients": (NO_QUORUM, alert("NomadClientsUnreachable")),
+    "no leader, expired certificate": (NO_LEADER, alert("NomadCertificateExpiring", "critical", agent="s1")),
+    "no leader, failing allocations": (NO_LEADER, from_telemetry("NomadAllocationsFailing")),
+    "dead server, another failed": (DEAD_SERVER, {**FAILED_SERVER, "member": "s2"}),
+    "dead server, another lags": (DEAD_SERVER, of_server("NomadApplyLag", "s2")),
+    "dead server, hanging leader": (DEAD_SERVER, of_servers("NomadLeaderHangs", "critical")),
+    "silent client, no tolerance": (SILENT_CLIENT, NO_TOLERANCE),
+    "dead client, most clients": (NODE_DOWN, MOST_CLIENTS),
+    "most clients, dead server": (MOST_CLIENTS, DEAD_SERVER),
     "dead client, another disconnected": (NODE_DOWN, {**DISCONNECTED, "agent": "c2"}),
-    "dead client, namesake in another region": (NODE_DOWN, {**DISCONNECTED, "nomad_region": "us"}),
     "out of memory, restarts of another task": (OUT_OF_MEMORY, {**RESTARTING, "task": "proxy"}),
-    "job down, out of memory": (JOB_DOWN, {**OUT_OF_MEMORY, "nomad_job": "web"}),
-    "certificate of a namesake": (
-        alert("NomadCertificateExpiring", agent="ubuntu", member="c1", **CLUSTER),
-        alert("NomadCertificateExpiring", "warning", agent="ubuntu", member="c2", **CLUSTER),
-    ),
-    "some clients, dead client": (
-        {**LATE_CLIENTS, "severity": "warning"},
-        alert("NomadNodeDown", "warning", agent="c1", **CLUSTER),
-    ),
-    "most clients, dead server": (LATE_CLIENTS, alert("NomadAgentNotLive", "warning", agent="s1", **CLUSTER)),
-    "another cluster": (NO_LEADER, {**LATE_CLIENTS, "nomad_cluster": "dev"}),
-    "another region": (NO_LEADER, {**LATE_CLIENTS, "nomad_region": "us"}),
-    "another Prometheus": ({**NO_LEADER, "cluster": "a"}, {**LATE_CLIENTS, "cluster": "b"}),
-    "expired certificate": (NO_LEADER, alert("NomadCertificateExpiring", agent="s1", **CLUSTER)),
+    "job down, out of memory": (JOB_DOWN, OUT_OF_MEMORY),
     "certificate of another agent": (
-        alert("NomadCertificateExpiring", agent="s1", **CLUSTER),
-        alert("NomadCertificateExpiring", "warning", agent="s2", **CLUSTER),
+        alert("NomadCertificateExpiring", "critical", agent="s1"),
+        alert("NomadCertificateExpiring", agent="s2"),
     ),
-    "alert of others": (NO_EXPORTER, alert("KubePodNotReady", "warning")),
-    "no leader, job down": (NO_LEADER, JOB_DOWN),
+    "certificate of a namesake": (
+        alert("NomadCertificateExpiring", "critical", agent="ubuntu", member="c1"),
+        alert("NomadCertificateExpiring", agent="ubuntu", member="c2"),
+    ),
     "critical job, another job": (CRITICAL_JOB_DOWN, of_job("NomadJobDown", nomad_job="cart")),
     "critical job, another namespace": (CRITICAL_JOB_DOWN, of_job("NomadJobDown", nomad_namespace="dev")),
     "job down, another job degraded": (JOB_DOWN, of_job("NomadJobDegraded", nomad_job="cart")),
     "job down, more severe alert": (JOB_DOWN, of_job("NomadJobDegraded", "critical")),
+    "job down, another fault": (of_job("NomadJobDown", nomad_fault="clients"), of_job("NomadDeploymentFailed")),
 }
+
+ABOUT_A_JOB = [
+    (rule["alert"], rule["labels"]["severity"])
+    for rule in load_alerts([JOB_RULES])
+    if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", "NomadSchedulingStalled")
+]
+"""The name and the severity of each alert about the state of one job."""
+
+
+def assert_sent(alertmanager: Alertmanager, scope: Labels, kept: Sequence[Labels], inhibited: Sequence[Labels]) -> None:
+    """Let alerts fire in a scope of their own, and assert which of them Alertmanager inhibits."""
+    alertmanager.send([{**scope, **labels} for labels in (*kept, *inhibited)])
+
+    def is_right() -> bool:
+        active = alertmanager.active()
+        are_kept = all({**scope, **labels} in active for labels in kept)
+        return are_kept and not any({**scope, **labels} in active for labels in inhibited)
+
+    # Alertmanager learns of a cause a moment after it has accepted the alerts.
+    eventually(is_right)
 
 
 @pytest.mark.parametrize(("cause", "effect"), INHIBITED.values(), ids=INHIBITED)
-def test_cause_inhibits_its_effect(
-    alertmanager: Alertmanager, request: pytest.FixtureRequest, cause: Labels, effect: Labels
+def test_cause_inhibits_its_effect_only_in_its_own_cluster(
+    alertmanager: Alertmanager, scope: Labels, cause: Labels, effect: Labels
 ) -> None:
-    job = {"job": request.node.name}  # Each test has a job of its own, so that no alert of another one counts.
-    alertmanager.send([{**cause, **job}, {**effect, **job}])
+    others = [foreign(effect), {**effect, "cluster": f"beside {scope['cluster']}"}]
+    others += [{**effect, label: "other"} for label in CLUSTER if label in cause]
 
-    def active() -> list[Labels]:
-        return [labels for labels in alertmanager.active() if labels.get("job") == job["job"]]
-
-    # Alertmanager learns of the cause a moment after it has accepted both.
-    eventually(lambda: active() == [{**cause, **job}])
+    assert_sent(alertmanager, scope, kept=[cause, *others], inhibited=[effect])
 
 
 @pytest.mark.parametrize(("first", "second"), KEPT.values(), ids=KEPT)
 def test_alerts_about_different_things_are_both_sent(
-    alertmanager: Alertmanager, request: pytest.FixtureRequest, first: Labels, second: Labels
+    alertmanager: Alertmanager, scope: Labels, first: Labels, second: Labels
 ) -> None:
-    sent = [{**labels, "job": request.node.name} for labels in (first, second)]
-    alertmanager.send(sent)
+    assert_sent(alertmanager, scope, kept=[first, second], inhibited=[])
 
-    active = alertmanager.active()
-    assert all(labels in active for labels in sent)
+
+@pytest.mark.parametrize("cause", [NO_QUORUM, NO_LEADER, NODE_DOWN, STALLED], ids=lambda cause: cause["alertname"])
+def test_no_cause_inhibits_the_state_of_a_job(alertmanager: Alertmanager, scope: Labels, cause: Labels) -> None:
+    fault = cause["nomad_fault"]
+    jobs = [of_job(name, severity, nomad_job=name + severity, nomad_fault=fault) for name, severity in ABOUT_A_JOB]
+
+    assert_sent(alertmanager, scope, kept=[cause, *jobs], inhibited=[])
 
 
 GUESSES = (
@@ -141,126 +215,123 @@ GUESSES = (
     "NomadTaskRestarting",
 )
 
-ABOUT_A_JOB = [
-    (rule["alert"], rule["labels"]["severity"]) for rule in load_alerts([JOB_RULES]) if "nomad_job" in rule["expr"]
-]
-"""The name and the severity of each alert about the state of one job."""
-
 FAULTS_OF_A_JOB = [(name, severity) for name, severity in ABOUT_A_JOB if name != "NomadDeploymentAwaitsPromotion"]
 
 
 @pytest.mark.parametrize(("name", "severity"), FAULTS_OF_A_JOB)
 def test_state_of_a_job_inhibits_the_guesses_about_that_job_unless_they_are_more_severe(
-    alertmanager: Alertmanager, request: pytest.FixtureRequest, name: str, severity: str
+    alertmanager: Alertmanager, scope: Labels, name: str, severity: str
 ) -> None:
-    cluster = request.node.name  # Alerts from telemetry have no label job, so each test has a cluster of its own.
-    state = of_job(name, severity, nomad_cluster=cluster, job="nomad", meta_team="shop")
-    guesses = [of_job(guess, nomad_cluster=cluster) for guess in GUESSES]
-    critical_guess = of_job("NomadTaskRestarting", "critical", nomad_cluster=cluster, task="db")
-    others = [{**guesses[0], label: "other"} for label in ("nomad_job", "nomad_namespace", "nomad_region")]
-    kept = [state, *others] if severity == "critical" else [state, *others, critical_guess]
-    alertmanager.send([state, *guesses, critical_guess, *others])
-
-    def has_only_kept() -> bool:
-        active = [labels for labels in alertmanager.active() if labels.get("nomad_cluster") == cluster]
-        return len(active) == len(kept) and all(labels in active for labels in kept)
-
-    eventually(has_only_kept)
-
-
-def notifications(alertmanager: Alertmanager, alerts: Sequence[Labels], job: str) -> list[tuple[str, list[str]]]:
-    """Send alerts with a scrape job of their own. Return the receiver and the Nomad jobs of each group of them."""
-    alertmanager.send([{**labels, "job": job} for labels in alerts])
-    eventually(lambda: sum(len(members) for _, members in alertmanager.groups(job)) == len(alerts))
-    groups = alertmanager.groups(job)
-    return sorted((receiver, sorted(labels["nomad_job"] for labels in members)) for receiver, members in groups)
-
-
-@pytest.mark.parametrize(("name", "severity"), ABOUT_A_JOB)
-def test_job_has_a_notification_of_its_own_except_for_the_warnings_that_a_lost_client_raises(
-    alertmanager: Alertmanager, request: pytest.FixtureRequest, name: str, severity: str
-) -> None:
-    alerts = [of_job(name, severity, nomad_job=job) for job in ("a", "b")]
-    expected = [("tickets", ["a"]), ("tickets", ["b"])]
+    inhibited = [from_telemetry(guess) for guess in GUESSES]
+    others = [{**inhibited[0], label: "other"} for label in ("nomad_job", "nomad_namespace", "nomad_region")]
+    kept = [of_job(name, severity, meta_team="shop"), *others]
+    critical_guess = from_telemetry("NomadTaskRestarting", "critical", task="db")
     if severity == "critical":
-        expected = [("pager", ["a"]), ("pager", ["b"])]
-    elif name in ("NomadJobNotStarting", "NomadJobDegraded", "NomadJobUnplaceable"):
-        expected = [("tickets", ["a", "b"])]
+        inhibited.append(critical_guess)
+    else:
+        kept.append(critical_guess)
 
-    assert notifications(alertmanager, alerts, request.node.name) == expected
-
-
-def test_job_that_goes_down_does_not_wait_for_its_earlier_notification(alertmanager: Alertmanager) -> None:
-    alerts = [of_job("NomadDeploymentAwaitsPromotion"), JOB_DOWN]
-
-    assert notifications(alertmanager, alerts, "earlier") == [("tickets", ["web"]), ("tickets", ["web"])]
-
-
-def test_warnings_about_the_clients_of_a_region_are_one_notification(alertmanager: Alertmanager) -> None:
-    alerts = [
-        NODE_DOWN,
-        {**DISCONNECTED, "agent": "c2"},
-        *(alert(name, "warning", **CLUSTER) for name in ("NomadClientsIneligible", "NomadClientsUnreachable")),
-        *(alert("NomadDriverUnhealthy", "warning", driver=driver, **CLUSTER) for driver in ("docker", "exec")),
-    ]
-    alertmanager.send([{**labels, "job": "clients"} for labels in alerts])
-
-    def sizes() -> list[tuple[str, int]]:
-        return [(receiver, len(members)) for receiver, members in alertmanager.groups("clients")]
-
-    eventually(lambda: sizes() == [("tickets", len(alerts))])
-
-
-def seconds(duration: str) -> int:
-    return int(duration[:-1]) * {"s": 1, "m": 60}[duration[-1]]
-
-
-@pytest.mark.parametrize(("severity", "route"), [("critical", 0), ("warning", 1)])
-def test_waits_for_a_job_that_is_down_add_up_to_less_than_three_minutes(severity: str, route: int) -> None:
-    group = yaml.safe_load(JOB_RULES.read_text())["groups"][0]
-    named = (rule for rule in group["rules"] if rule.get("alert") == "NomadJobDown")
-    [rule] = [rule for rule in named if rule["labels"]["severity"] == severity]
-    routes = yaml.safe_load(CONFIG.read_text())["route"]["routes"]
-    longest_scrape_interval = "1m"
-    waits = (longest_scrape_interval, group["interval"], rule["for"], routes[route]["group_wait"])
-
-    assert f'severity="{severity}"' in routes[route]["matchers"]
-    assert JobsConfig().interval + sum(map(seconds, waits)) < 180
-
-
-def test_documented_route_sends_the_jobs_of_a_team_to_its_receiver(tmp_path: Path) -> None:
-    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", CONFIG.with_name("README.md").read_text(), re.DOTALL)
-    config = yaml.safe_load(CONFIG.read_text())
-    config["route"]["routes"][:0] = yaml.safe_load(documented)
-    config["receivers"].append({"name": "shop"})
-    file = tmp_path / "alertmanager.yml"
-    file.write_text(yaml.safe_dump(config))
-
-    receivers = [receiver_of({**CRITICAL_JOB_DOWN, "meta_team": team}, file) for team in ("shop", "other")]
-
-    assert receivers == ["shop", "pager"]
+    assert_sent(alertmanager, scope, kept, inhibited)
 
 
 @pytest.mark.parametrize("cause", ["NomadNoLeader", "NomadExporterDown"])
-def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, cause: str) -> None:
+def test_alert_without_labels_inhibits_nothing(alertmanager: Alertmanager, scope: Labels, cause: str) -> None:
     """A label that is missing on both sides counts as equal."""
-    sent = [alert(cause), alert("NomadLeaderContactLost", "warning")]
-    alertmanager.send(sent)
+    missing = {"job": "", "nomad_cluster": "", "nomad_region": ""}
+    kept = [alert(cause, "critical", **missing), alert("NomadLeaderContactLost", **missing)]
 
-    active = alertmanager.active()
-    assert all(labels in active for labels in sent)
-
-
-@pytest.mark.parametrize(("severity", "receiver"), [("critical", "pager"), ("warning", "tickets"), ("info", "nobody")])
-def test_severity_selects_the_receiver(severity: str, receiver: str) -> None:
-    assert receiver_of({"severity": severity}) == receiver
+    assert_sent(alertmanager, scope, kept, inhibited=[])
 
 
-def test_amtool_accepts_the_example() -> None:
+def twenty_jobs(fault: str) -> list[Labels]:
+    """Return the alerts of jobs that share a fault. Four are critical, and one of those and two others have a team."""
+    labels = [("critical", "")] * 3 + [("critical", "shop")] + [("warning", "shop")] * 2 + [("warning", "")] * 14
+    names = ("NomadJobDown", "NomadJobDegraded", "NomadJobUnplaceable")
+    return [
+        of_job(names[number % 3], severity, nomad_job=f"job-{number}", nomad_fault=fault, meta_team=team)
+        for number, (severity, team) in enumerate(labels)
+    ]
+
+
+BROKEN_DRIVER = alert("NomadDriverUnhealthy", nomad_fault="drivers", driver="docker")
+SLOW_SYMPTOMS = [NO_TOLERANCE, of_servers("NomadVotersMissing"), of_servers("NomadServersNotConverging")]
+FOR_PAGER_AND_TEAM = [("pager", 4), ("shop", 3)]
+
+NOTIFICATIONS = {
+    "dead client": ([NODE_DOWN, SOME_CLIENTS, *twenty_jobs("clients")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "broken driver": ([BROKEN_DRIVER, *twenty_jobs("drivers")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "paused scheduler": ([STALLED, *twenty_jobs("scheduler")], [*FOR_PAGER_AND_TEAM, ("tickets", 15)]),
+    "full cluster": (twenty_jobs("capacity"), [*FOR_PAGER_AND_TEAM, ("tickets", 14)]),
+    "dead server": ([DEAD_SERVER, FAILED_SERVER, *SLOW_SYMPTOMS], [("tickets", 1)]),
+    "server that has left": (SLOW_SYMPTOMS, [("tickets", 3)]),
+    "lost quorum": ([NO_QUORUM, NO_LEADER, DEAD_SERVER, MOST_CLIENTS, UNREAD, *SLOW_SYMPTOMS], [("pager", 1)]),
+    "most clients": (
+        [MOST_CLIENTS, NODE_DOWN, of_job("NomadJobDown", "critical", nomad_fault="clients")],
+        [("pager", 2), ("tickets", 1)],
+    ),
+    "job and its telemetry": ([JOB_DOWN, OUT_OF_MEMORY], [("tickets", 2)]),
+    "two jobs": ([JOB_DOWN, of_job("NomadJobDown", nomad_job="cart")], [("tickets", 1)] * 2),
+    "two jobs of a team": (
+        [of_job("NomadJobDown", nomad_job=job, meta_team="shop") for job in "ab"],
+        [("shop", 1)] * 2,
+    ),
+    "dead client and dead server": ([NODE_DOWN, DEAD_SERVER], [("tickets", 1)] * 2),
+    "two regions": ([NODE_DOWN, {**NODE_DOWN, "nomad_region": "us"}], [("tickets", 1)] * 2),
+    "two certificates and a disk": (
+        [*(alert("NomadCertificateExpiring", agent=agent) for agent in "ab"), alert("NomadNodeDiskLow", job="")],
+        [("tickets", 1), ("tickets", 2)],
+    ),
+    "no exporter": ([NO_EXPORTER], [("pager", 1)]),
+    "lost allocations": ([from_telemetry("NomadAllocationsLost", "info")], [("nobody", 1)]),
+}
+"""The alerts of an incident, and the receiver and the number of alerts of each notification."""
+
+
+@pytest.mark.parametrize(("alerts", "expected"), NOTIFICATIONS.values(), ids=NOTIFICATIONS)
+def test_fault_is_one_notification_for_each_receiver(
+    alertmanager: Alertmanager, scope: Labels, alerts: Sequence[Labels], expected: Sequence[tuple[str, int]]
+) -> None:
+    alertmanager.send([{**scope, **labels} for labels in alerts])
+
+    def notifications() -> list[tuple[str, int]]:
+        return sorted((receiver, len(members)) for receiver, members in alertmanager.groups(scope["cluster"]))
+
+    eventually_equal(notifications, expected)
+
+
+@pytest.mark.parametrize(("matcher", "wait"), [('nomad_job!=""', "10s"), ('nomad_fault=~"servers|clients', "20s")])
+def test_first_and_later_alerts_of_a_group_wait_only_as_long_as_the_budget_allows(matcher: str, wait: str) -> None:
+    [ours] = yaml.safe_load(CONFIG.read_text())["route"]["routes"]
+    [route] = [route for route in ours["routes"] if route.get("matchers", [""])[0].startswith(matcher)]
+
+    for receiver in route["routes"]:
+        inherited = ours | route | receiver
+        assert (inherited["group_wait"], inherited["group_interval"]) == (wait, wait)
+
+
+def test_routes_and_inhibit_rules_match_only_our_alerts() -> None:
+    config = yaml.safe_load(CONFIG.read_text())
+    lists = [route["matchers"] for route in config["route"]["routes"]]
+    lists += [rule[side] for rule in config["inhibit_rules"] for side in ("source_matchers", "target_matchers")]
+
+    assert [matchers for matchers in lists if OURS not in matchers] == []
+
+
+def test_documented_test_alert_reaches_the_pager() -> None:
+    for page, command in (("getting-started.md", "alert add"), ("prometheus.md", "--config.file=alertmanager.yml")):
+        [words] = re.findall(rf"amtool .*{command} ([^`\n]+)", (CONFIG.parents[1] / "docs" / page).read_text())
+
+        assert receiver_of(dict(word.split("=") for word in words.split())) == "pager"
+
+
+def test_amtool_accepts_the_files() -> None:
     done = subprocess.run([require_tool("amtool"), "check-config", CONFIG], capture_output=True, text=True)
 
     assert (done.returncode, done.stderr) == (0, "")
+    assert yaml.safe_load(CONFIG.read_text())["templates"] == [TEMPLATE.name]
 
 
-def test_example_names_only_existing_alerts() -> None:
-    assert set(re.findall(r"Nomad[A-Z]\w+", CONFIG.read_text())) <= {alert["alert"] for alert in load_alerts()}
+def test_configuration_and_manual_name_only_existing_alerts() -> None:
+    named = set(re.findall(r"Nomad[A-Z]\w+", CONFIG.read_text() + MANUAL))
+
+    assert named <= {alert["alert"] for alert in load_alerts()}

@@ -148,7 +148,10 @@ def _start_prometheus(directory: Path) -> Iterator[str]:
 def _start_alertmanager(directory: Path) -> Iterator[str]:
     config = directory / files.ALERTMANAGER_CONFIG
     storage = config.with_name("data")
-    yield f"# Fill in the receivers in {_quote(config)}, or nobody is notified. Then start Alertmanager:"
+    yield f"# Fill in the receivers in {_quote(config)}, or nobody is notified."
+    yield "# If you already run Alertmanager, merge that file into yours by the steps at its top."
+    yield "# Do not skip the step about your own inhibit rules, because even the stock rule hides alerts about jobs."
+    yield "# Otherwise, start Alertmanager:"
     yield f"alertmanager --config.file={_quote(config)} --storage.path={_quote(storage)} --cluster.listen-address="
 
 

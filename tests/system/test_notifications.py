@@ -1,0 +1,297 @@
+"""What Alertmanager sends to Slack with our template, alone and after the documented merge into a stock file."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shutil
+import subprocess
+import textwrap
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from tests.support.alertmanager import (
+    CONFIG,
+    TEMPLATE,
+    Alertmanager,
+    Slack,
+    receiver_of,
+    running_alertmanager,
+    running_slack,
+)
+from tests.support.real_tools import require_tool
+from tests.support.waiting import eventually, eventually_equal
+
+DOCS = CONFIG.parents[1] / "docs"
+MANUAL = (DOCS / "notifications.md").read_text()
+
+Alert = dict[str, Any]
+
+
+def documented_receivers(page: str) -> list[dict[str, Any]]:
+    [block] = re.findall(r"```yaml\n(receivers:\n.+?)```", (DOCS / page).read_text(), re.DOTALL)
+    return yaml.safe_load(block)["receivers"]
+
+
+[SLACK_CONFIG] = documented_receivers("getting-started.md")[0]["slack_configs"]
+
+
+@contextlib.contextmanager
+def notifying(folder: Path, text: str, slack: Slack) -> Iterator[Alertmanager]:
+    """Run a configuration almost without waits, and replace all its receivers by ones that send to the mock."""
+    config = yaml.safe_load(re.sub(r"(group_wait|group_interval): \w+", r"\1: 100ms", text))
+    config["route"].update(group_wait="100ms", group_interval="100ms")
+    for receiver in config["receivers"]:
+        name = receiver["name"]
+        options = SLACK_CONFIG if name in ("pager", "tickets") else {}
+        receiver.clear()
+        receiver.update(name=name, slack_configs=[{**options, "api_url": slack.url}])
+    file = folder / "to-mock.yml"
+    file.write_text(yaml.safe_dump(config))
+    with running_alertmanager(folder, file) as started:
+        yield started
+
+
+@pytest.fixture
+def slack() -> Iterator[Slack]:
+    with running_slack() as started:
+        yield started
+
+
+@pytest.fixture
+def alertmanager(tmp_path: Path, slack: Slack) -> Iterator[Alertmanager]:
+    shutil.copy(TEMPLATE, tmp_path)
+    with notifying(tmp_path, CONFIG.read_text(), slack) as started:
+        yield started
+
+
+def minutes_ago(minutes: int) -> str:
+    return (datetime.now(UTC) - timedelta(minutes=minutes)).isoformat()
+
+
+def alert(name: str, summary: str, age: int = 5, **labels: str) -> Alert:
+    """Return a warning about prod/eu that has fired for ``age`` minutes."""
+    common = {"alert_source": "nomad-exporter", "severity": "warning", "nomad_cluster": "prod", "nomad_region": "eu"}
+    annotations = {"summary": summary, "description": f"Advice for {name}.", "runbook_url": f"http://e/#{name}"}
+    return {"labels": {"alertname": name, **common, **labels}, "annotations": annotations, "startsAt": minutes_ago(age)}
+
+
+def dead_client(name: str, age: int = 5) -> Alert:
+    return alert("NomadNodeDown", f"Client {name} is down.", age, agent=name, nomad_fault="clients")
+
+
+def job_down(job: str, fault: str, age: int = 5, **labels: str) -> Alert:
+    labels = {"nomad_namespace": "shop", "nomad_job": job, "nomad_fault": fault, **labels}
+    return alert("NomadJobDown", f"Job shop/{job} is down.", age, **labels)
+
+
+def ended(firing: Alert) -> Alert:
+    return {**firing, "endsAt": minutes_ago(0)}
+
+
+def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
+    alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
+
+    message = slack.wait_for("[WARNING] Client c1 is down. (and 3 more alerts)")
+
+    assert message["fallback"] == message["title"]
+    assert message["text"].splitlines() == [
+        "NomadNodeDown: Client c1 is down.",
+        "Advice for NomadNodeDown.",
+        "http://e/#NomadNodeDown",
+        "",
+        "NomadJobDown: Job shop/a is down.",
+        "Advice for NomadJobDown.",
+        "http://e/#NomadJobDown",
+        "",
+        "NomadJobDown: Job shop/b is down.",
+        "NomadJobDown: Job shop/c is down.",
+    ]
+
+
+KILLED = alert("NomadTaskOutOfMemory", "A task was killed.", age=1, nomad_namespace="shop", nomad_job="web")
+
+TITLES = {
+    "[WARNING] 12 jobs of prod/eu find no client with free resources": [
+        job_down(f"job-{number}", "capacity") for number in range(12)
+    ],
+    "[WARNING] Job shop/big is down.": [job_down("big", "capacity")],
+    "[WARNING] Client c2 is down. (and 2 more alerts)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
+    "[WARNING] Job shop/web is down. (and 1 more alert)": [job_down("web", "job"), KILLED],
+    "[CRITICAL berlin] Job shop/web is down.": [job_down("web", "clients", severity="critical", cluster="berlin")],
+    "[FIRING] DiskFull": [{"labels": {"alertname": "DiskFull"}}],
+}
+
+
+@pytest.mark.parametrize("title", TITLES)
+def test_title_names_the_problem(alertmanager: Alertmanager, slack: Slack, title: str) -> None:
+    alertmanager.post(TITLES[title])
+
+    slack.wait_for(title)
+
+
+def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Alertmanager, slack: Slack) -> None:
+    client, job = dead_client("c1"), job_down("web", "clients")
+    alertmanager.post([client, job])
+    slack.wait_for("[WARNING] Client c1 is down. (and 1 more alert)")
+
+    alertmanager.post([ended(client)])
+    partly = slack.wait_for("[WARNING] Job shop/web is down.")
+    alertmanager.post([ended(job)])
+    wholly = slack.wait_for("[ENDED] NomadJobDown for shop/web in prod/eu")
+
+    assert partly["text"].endswith("if its data is missing.\nNomadNodeDown for c1 in prod/eu\n")
+    assert wholly["text"].startswith("These alerts have ended. An alert also ends if another one replaces it")
+    assert "is down" not in wholly["text"]
+
+
+def test_text_is_bounded_and_counts_what_it_leaves_out(alertmanager: Alertmanager, slack: Slack) -> None:
+    jobs = [job_down(f"{number}{'x' * 200}", "capacity") for number in range(100)]
+    for job in jobs:
+        job["annotations"] = dict.fromkeys(job["annotations"], "y" * 5000)
+    alertmanager.post(jobs)
+    text = slack.wait_for("[WARNING] 100 jobs of prod/eu find no client with free resources")["text"]
+    alertmanager.post([ended(job) for job in jobs[:50]])
+    eventually(lambda: slack.messages[-1]["title"].startswith("[WARNING] 50 jobs"))
+
+    assert text.endswith(f"Alertmanager lists {100 - text.count('NomadJobDown')} more.\n")
+    assert max(len(message["text"]) for message in slack.messages) < 8000
+
+
+def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> None:
+    job = job_down("<!channel>\r\n<http://e|{{ .Status }}> %s $1 é", "job")
+    shown = "shop/‹!channel> ‹http://e|{{ .Status }}> %s $1 é"
+
+    alertmanager.post([job])
+    slack.wait_for(f"[WARNING] Job {shown} is down.")
+    alertmanager.post([ended(job)])
+    slack.wait_for(f"[ENDED] NomadJobDown for {shown} in prod/eu")
+
+    for message in slack.messages:
+        assert "<" not in message["text"] + message["fallback"]
+        assert "text" not in message["mrkdwn_in"]
+
+
+def test_all_examples_of_a_receiver_agree_and_are_valid(tmp_path: Path) -> None:
+    receivers = documented_receivers("notifications.md")
+    comment = "\n".join(re.findall(r"^#(    +(?:[a-z_]+:|- api_url).*)", CONFIG.read_text(), re.MULTILINE))
+    file = tmp_path / CONFIG.name
+    file.write_text(yaml.safe_dump(yaml.safe_load(CONFIG.read_text()) | {"receivers": receivers}))
+
+    assert receivers[0]["slack_configs"] == yaml.safe_load(comment)["slack_configs"] == [SLACK_CONFIG]
+    subprocess.run([require_tool("amtool"), "check-config", file], check=True)
+
+
+DEBIAN_FILE = Path("/etc/prometheus/alertmanager.yml")
+
+LIKE_UPSTREAM = """\
+route:
+  receiver: chat
+  group_by: [alertname]
+  group_wait: 30s
+  group_interval: 5m
+receivers:
+  - name: chat
+inhibit_rules:
+  - source_matchers: [severity="critical"]
+    target_matchers: [severity="warning"]
+    equal: [alertname, dev, instance]
+"""
+"""A file with the inhibit rule that comes in Alertmanager's own archive."""
+
+
+def entries(text: str, key: str) -> str:
+    """Return the lines below the first occurrence of a key, which is given with its indentation."""
+    return textwrap.dedent(re.search(rf"^{key}:\n((?:(?: .*)?\n)+)", text, re.MULTILINE)[1])
+
+
+def paste(text: str, key: str, pasted: str) -> str:
+    """Return the text with entries at the top of a list, indented like the entries beside them."""
+    found = re.search(rf"^{key}: *\n(?: *#.*\n)*( *)-", text, re.MULTILINE)
+    if found:
+        return text[: found.start(1)] + textwrap.indent(pasted, found[1]) + text[found.start(1) :]
+    new_list = f"{key}:\n{textwrap.indent(pasted, '    ')}"
+    if key == "  routes":
+        return text.replace("route:\n", f"route:\n{new_list}")
+    return new_list + text
+
+
+def exclude_our_alerts(own: str) -> str:
+    """Return the text with the documented matchers in its inhibit rule."""
+    for key, matcher in re.findall(r"^   (\w+_matchers): \[(.+)\]$", MANUAL, re.MULTILINE):
+        if f"{key}: [" in own:
+            own = own.replace(f"{key}: [", f"{key}: [{matcher}, ")
+        else:
+            own = re.sub(r"^( +)equal:", rf"\1{key}: [{matcher}]\n\g<0>", own, flags=re.MULTILINE)
+    return own
+
+
+def merge(own: str, folder: Path) -> str:
+    """Follow the steps of the manual as with a text editor, and return the merged text."""
+    ours = CONFIG.read_text()
+    shutil.copy(TEMPLATE, folder)
+    own = paste(own, "templates", f"- {TEMPLATE.name}\n")
+    own = paste(own, "  routes", entries(ours, "  routes"))
+    own = exclude_our_alerts(own)
+    own = paste(own, "inhibit_rules", entries(ours, "inhibit_rules"))
+    return paste(own, "receivers", entries(ours, "receivers"))
+
+
+@pytest.fixture(params=["Debian", "upstream"])
+def stock(request: pytest.FixtureRequest) -> str:
+    if request.param == "upstream":
+        return LIKE_UPSTREAM
+    if not DEBIAN_FILE.exists() or "team-X-mails" not in DEBIAN_FILE.read_text():
+        pytest.skip(f"{DEBIAN_FILE} is not Debian's stock file")
+    return DEBIAN_FILE.read_text()
+
+
+def test_after_the_merge_a_critical_job_hides_no_other_job(tmp_path: Path, slack: Slack, stock: str) -> None:
+    file = tmp_path / CONFIG.name
+    file.write_text(merge(stock, tmp_path))
+    subprocess.run([require_tool("amtool"), "check-config", file], check=True)
+    critical, ordinary = job_down("checkout", "job", severity="critical"), job_down("wiki", "job")
+    own_critical = {"labels": {"alertname": "NomadJobDown", "severity": "critical"}}
+
+    with notifying(tmp_path, file.read_text(), slack) as alertmanager:
+        alertmanager.post([critical, own_critical])
+        slack.wait_for("[CRITICAL] Job shop/checkout is down.")
+        alertmanager.post([ordinary])
+        slack.wait_for("[WARNING] Job shop/wiki is down.")
+
+    assert [receiver_of(job["labels"], file) for job in (critical, ordinary)] == ["pager", "tickets"]
+
+
+OWN_ALERTS = [
+    {"alertname": "NomadJobDown", "severity": "warning", "nomad_job": "wiki"},
+    {"alertname": "NomadQuorumLost", "severity": "critical", "job": "agents", "nomad_cluster": "prod"},
+    {"alertname": "NomadNoLeader", "severity": "critical", "job": "agents", "nomad_cluster": "prod"},
+    {"alertname": "NomadJobLost", "severity": "info"},
+    {"alertname": "DiskFull", "severity": "critical", "service": "files"},
+]
+INHIBITED_BY_STOCK_RULE = {"alertname": "DiskFull", "severity": "warning", "service": "files"}
+
+
+def notifications_of_own_alerts(folder: Path, config: str) -> list[tuple[str, str]]:
+    """Return the receiver and the title of each notification of foreign alerts, while one of ours is critical."""
+    folder.mkdir(exist_ok=True)
+    with running_slack() as slack, notifying(folder, config, slack) as alertmanager:
+        if TEMPLATE.name in config:
+            alertmanager.post([job_down("checkout", "job", severity="critical")])
+            slack.wait_for("[CRITICAL] Job shop/checkout is down.")
+            slack.messages.clear()
+        alertmanager.send([*OWN_ALERTS, INHIBITED_BY_STOCK_RULE])
+        eventually_equal(alertmanager.inhibited, [INHIBITED_BY_STOCK_RULE])
+        eventually(lambda: len(slack.messages) >= len(OWN_ALERTS))
+        return sorted((message["title_link"].partition("receiver=")[2], message["title"]) for message in slack.messages)
+
+
+def test_merge_does_not_change_the_notifications_of_other_alerts(tmp_path: Path, stock: str) -> None:
+    before = notifications_of_own_alerts(tmp_path / "before", stock)
+
+    assert notifications_of_own_alerts(tmp_path, merge(stock, tmp_path)) == before
