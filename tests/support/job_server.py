@@ -50,7 +50,9 @@ def recorded_allocations(version):
 
 
 def _unrecorded(responses, path):
-    """Return the answer about allocations that the recording has under another path, or else an empty list."""
+    """Return the answer about allocations that the recording has under another path, or else an empty answer."""
+    if path.startswith("/v1/job/") and "/allocations" not in path:
+        return {"status": 200, "body": {}, "index": 1}
     assert "/allocations" in path or "&prefix=" in path
     if path.startswith("/v1/job/"):
         job_id = unquote(path.split("/")[3])

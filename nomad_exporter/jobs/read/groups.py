@@ -12,7 +12,7 @@ from nomad_exporter.jobs.read.endpoints.fields import shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob, Summary
 from nomad_exporter.jobs.read.endpoints.scale import GroupScale, Scale
 from nomad_exporter.jobs.read.evidence import with_evidence
-from nomad_exporter.jobs.read.model import Group, JobKind
+from nomad_exporter.jobs.read.model import Group, JobKind, PlacementReason
 
 _NO_ALLOCATIONS = Summary()
 
@@ -126,24 +126,34 @@ def _of_group(allocations: Iterable[Allocation], group: Group) -> list[Allocatio
 def _from_summary(owner: ListedJob, name: str, answers: Answers) -> Group:
     summary = owner.summaries.get(name, _NO_ALLOCATIONS)
     queued = 0 if owner.is_stopped else max(0, summary.queued)
+    reason = answers.details.placement_reasons.get((owner.key, name)) if queued else None
     return Group(
         name=shown(name),
         running=max(0, summary.running),
         starting=max(0, summary.starting),
         queued=queued,
         disconnected=max(0, summary.unknown),
-        placement_reason=answers.details.placement_reasons.get((owner.key, name)) if queued else None,
+        placement_reason=reason,
+        drivers=_drivers(owner, name, answers) if reason is PlacementReason.DRIVER else (),
     )
 
 
+def _drivers(owner: ListedJob, name: str, answers: Answers) -> tuple[str, ...]:
+    specification = answers.facts.specifications.of(owner)
+    if specification is None:
+        return ()
+    return specification.drivers.get(shown(name), ())
+
+
 def _sum(groups: Sequence[Group]) -> Group:
-    reasons = [group.placement_reason for group in groups if group.placement_reason]
+    unplaced = [group for group in groups if group.placement_reason]
     return Group(
         name=groups[0].name,
         running=sum(group.running or 0 for group in groups),
         starting=sum(group.starting for group in groups),
         queued=sum(group.queued for group in groups),
         disconnected=sum(group.disconnected for group in groups),
-        placement_reason=reasons[-1] if reasons else None,
+        placement_reason=unplaced[-1].placement_reason if unplaced else None,
+        drivers=unplaced[-1].drivers if unplaced else (),
         troubles=tuple(trouble for group in groups for trouble in group.troubles),
     )

@@ -14,8 +14,8 @@ No single endpoint of Nomad says whether a job runs as it should, so a read join
 - ``/v1/allocations`` gives the allocations whose tasks wait or have failed. It is read if its index has moved.
 - ``/v1/job/ID/allocations`` gives the evidence for states and causes. It is read once for a batch job or a run that has
   ended, and after each change of a job in which any of the answers above shows a sign of trouble.
-- ``/v1/job/ID`` gives the schedule of a periodic job, and the lifecycles of tasks if a running allocation has a pending
-  task. It is read once for each version.
+- ``/v1/job/ID`` gives the schedule of a periodic job, the lifecycles of tasks if a running allocation has a pending
+  task, and the drivers of tasks if no client has them. It is read once for each version.
 
 Nomad's ``/v1/jobs/statuses`` is not used, because it needs ``read-job`` and has no index that shows every change.
 """

@@ -13,7 +13,7 @@ from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.jobs.read.endpoints.specification import Specification, specification_request
 from nomad_exporter.jobs.read.evidence import needs_lifecycles
 from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
-from nomad_exporter.jobs.read.model import JobKind
+from nomad_exporter.jobs.read.model import JobKind, PlacementReason
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.jobs.read.session import JobSession
@@ -45,7 +45,7 @@ class JobFacts:
     """The specifications of periodic jobs."""
     allocations: Facts[Allocations] = NO_FACTS
     specifications: Facts[Specification] = NO_FACTS
-    """The specifications of the jobs and runs whose allocations can be judged only with the lifecycles of tasks."""
+    """The specifications of the jobs and runs for which the lifecycles or the drivers of the tasks are needed."""
     examined: Sequence[ListedJob] = ()
     """The jobs and runs whose allocations were needed."""
 
@@ -140,7 +140,10 @@ def read_job_facts(
     )
     allocations = read_missing_facts(session, allocations_topic, examined, previous.allocations)
 
-    specified = [job for job in examined if needs_lifecycles(allocations.last_known(job) or ())]
+    without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
+    specified = [
+        job for job in examined if job.key in without_driver or needs_lifecycles(allocations.last_known(job) or ())
+    ]
     specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
 
     # Refreshes come last, so that no job stays unread in a busy region.

@@ -1,4 +1,4 @@
-"""``/v1/job/ID``: the specification of a job, of which only the schedule and the tasks' lifecycles are decoded."""
+"""``/v1/job/ID``: the specification of a job, of which only the schedule, lifecycles and drivers are decoded."""
 
 from __future__ import annotations
 
@@ -39,10 +39,12 @@ class Specification(Struct, frozen=True, gc=False):
     schedule: Schedule
     lifecycles: Mapping[str, Mapping[str, Lifecycle]]
     """The lifecycle by the name of the task group and the name of the task."""
+    drivers: Mapping[str, tuple[str, ...]]
+    """The sorted drivers of the tasks, by the name of the task group."""
 
 
 _UNKNOWN_SCHEDULE = Schedule(crons=())
-_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {})
+_UNKNOWN = Specification(_UNKNOWN_SCHEDULE, {}, {})
 
 
 class _Periodic(Struct, rename="pascal"):
@@ -61,6 +63,7 @@ class _Hook(Struct, rename="pascal"):
 
 class _Task(Struct, rename="pascal"):
     name: Name = ""
+    driver: Name = ""
     lifecycle: _Hook | None = None
 
 
@@ -97,7 +100,12 @@ def _decode(job_id: str, reply: Reply) -> Specification:
         shown(group.name): {shown(task.name): _lifecycle(task.lifecycle) for task in group.tasks or ()}
         for group in body.task_groups or ()
     }
-    return Specification(_schedule(body.periodic), lifecycles)
+    drivers = {shown(group.name): _drivers(group) for group in body.task_groups or ()}
+    return Specification(_schedule(body.periodic), lifecycles, drivers)
+
+
+def _drivers(group: _Group) -> tuple[str, ...]:
+    return tuple(sorted({shown(task.driver) for task in group.tasks or () if task.driver}))
 
 
 def _lifecycle(hook: _Hook | None) -> Lifecycle:

@@ -10,7 +10,7 @@ from nomad_exporter.jobs.read.topics import HEALTH_SECONDS, SCALE_REFRESHES
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sources import HEALTH
-from tests.support.job_server import CORE, EVERYTHING, json_reply
+from tests.support.job_server import CORE, EVERYTHING, START, json_reply
 
 TIMEOUT = Failure(FailureReason.TIMEOUT, "no response")
 ERROR = Reply(500, b"rpc error")
@@ -374,6 +374,37 @@ def test_reason_for_a_failed_placement_changes_although_the_job_does_not(server)
         reasons.append(server.read_job("web").groups[0].placement_reason)
 
     assert reasons == ["cpu", "memory"]
+
+
+def block(server, job_id, filtered):
+    """Let Nomad find no client for a job whose tasks use two drivers."""
+    server.tasks[job_id] = [{"Name": "a", "Driver": "exec"}, {"Name": "b", "Driver": "docker"}, {"Driver": "exec"}]
+    placements = {"app": {"ConstraintFiltered": {filtered: 1}}}
+    server.evaluations = [{"Namespace": "default", "JobID": job_id, "Status": "blocked", "FailedTGAllocs": placements}]
+
+
+def test_drivers_are_read_once_and_only_if_they_are_the_reason_for_a_failed_placement(server):
+    server.put("web", summary={"Queued": 1})
+    reads = []
+    for filtered in ("${meta.rack} = x", "missing drivers", "missing drivers"):
+        block(server, "web", filtered)
+        reads.append((server.read_job("web").groups[0].drivers, len(server.paths_with("/v1/job/web?"))))
+
+    assert reads == [((), 0), (("docker", "exec"), 1), (("docker", "exec"), 0)]
+
+
+def test_job_has_the_drivers_of_its_queued_run(server):
+    server.put_periodic("backup", launches=1)
+    block(server, server.put_run("backup", START, "pending", Queued=1), "missing drivers")
+    assert server.read_job("backup").groups[0].drivers == ("docker", "exec")
+
+
+def test_failed_specification_costs_only_the_drivers(server):
+    server.put("web", summary={"Queued": 1})
+    block(server, "web", "missing drivers")
+    server.faults["/v1/job/web?"] = ERROR
+    job = server.read_job("web")
+    assert (job.is_read, job.groups[0].placement_reason, job.groups[0].drivers) == (True, "driver", ())
 
 
 @pytest.mark.parametrize("reply", [json_reply([]), json_reply({"JobID": "db"}), Reply(404, b"job not found")])
