@@ -53,8 +53,8 @@ HEADER_BYTES = 220
 MAX_BYTES_AT_REST = 2 * (27_000 - 14_000)
 """A server may send 27 kB in 15 s, of which the polls of the agent need up to 14 kB. Jobs are read every 30 s."""
 
-INDEXES = 3
-"""Each read asks for the indexes of jobs, deployments and allocations. For each that has moved, it reads one list."""
+INDEXES = 4
+"""Each read asks for the indexes of jobs, deployments, allocations and evaluations, and reads each changed list."""
 
 LOOPS = 1000
 SIZE_WITH_LOOPS = 1300
@@ -159,7 +159,7 @@ def test_read_at_rest_keeps_the_budget_of_requests_and_bytes():
 
 
 @pytest.mark.parametrize("changes", [1, 50])
-def test_each_change_costs_one_request_beside_the_three_lists(changes):
+def test_each_change_costs_one_request_beside_the_four_lists(changes):
     region = Region(SMALL)
     region.read()
     at_rest = len(region.bodies)

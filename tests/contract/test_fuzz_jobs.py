@@ -37,6 +37,12 @@ EXTREME_SHARE = 0.02
 EXTREME_NUMBERS = (0, -1, 2**31, -(2**31), 2**63 - 1, -(2**63))
 """Numbers that the decoders may accept, so that they reach the judgement."""
 
+EVALUATIONS = [
+    {"ID": "1", "Namespace": "default", "JobID": "web", "CreateTime": 10**18, "ModifyTime": 10**18},
+    {"ID": "2", "Namespace": "shop", "JobID": "payments", "CreateTime": 10**18, "WaitUntil": "2020-01-01T00:00:00.5Z"},
+]
+"""Work that has waited for years. The recording has no such evaluations."""
+
 
 class BrokenServer:
     """Replays the recording of a real cluster. While ``is_broken`` is set, it mutates some of the responses."""
@@ -56,9 +62,11 @@ class BrokenServer:
     def send(self, path, *_, **__):
         self._index += 1
         headers = {b"x-nomad-index": b"%d" % self._index}
-        if "per_page" in path or "prefix" in path:
+        if "/v1/evaluations" in path and "per_page" in path:
+            body = EVALUATIONS
+        elif "per_page" in path or "prefix" in path:
             return Reply(200, b"[]", headers)
-        if path in self._responses:
+        elif path in self._responses:
             body = self._responses[path]["body"]
         elif "/allocations" in path:
             body = self._rng.choice(self._allocations)

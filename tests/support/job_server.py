@@ -24,6 +24,8 @@ EVERYTHING = CORE | {"read-job"}
 
 DENIED = Reply(403, b"Permission denied")
 
+SCHEDULER = "/v1/operator/scheduler/configuration"
+
 BEFORE_ALL_JOBS = -1_000_000
 
 
@@ -53,7 +55,7 @@ def _unrecorded(responses, path):
     """Return the answer about allocations that the recording has under another path, or else an empty answer."""
     if path.startswith("/v1/job/") and "/allocations" not in path:
         return {"status": 200, "body": {}, "index": 1}
-    assert "/allocations" in path or "&prefix=" in path
+    assert "/allocations" in path or "&prefix=" in path or "&status=pending" in path
     if path.startswith("/v1/job/"):
         job_id = unquote(path.split("/")[3])
         for recorded_path, response in responses.items():
@@ -83,6 +85,8 @@ class JobServer:
         self.restless = []
         self.deployments = []
         self.evaluations = []
+        self.evaluations_index = 1
+        self.is_paused = False
         self.token = {"*": EVERYTHING}
         self.jobs_token = {}
         self.faults = {}
@@ -162,6 +166,17 @@ class JobServer:
             }
         )
 
+    def evaluate(self, job_id, created, **fields):
+        """Add a pending evaluation at a Unix time, and return it."""
+        self.evaluations_index += 1
+        evaluation = {"ID": str(self.evaluations_index), "Namespace": "default", "JobID": job_id, "Status": "pending"}
+        self.evaluations.append({**evaluation, "CreateTime": created * 10**9, **fields})
+        return self.evaluations[-1]
+
+    def complete(self, evaluation, completed):
+        self.evaluations_index += 1
+        evaluation.update(Status="complete", ModifyTime=completed * 10**9)
+
     def read(self, after=30.0, **options):
         """Let ``after`` seconds pass, read the jobs, and return the outcome."""
         self.now += after
@@ -192,9 +207,14 @@ class JobServer:
         def is_allowed(namespace):
             return not needed.isdisjoint(policy.get(namespace, policy.get("*", ())))
 
-        namespaces = policy if query["namespace"] == "*" else [query["namespace"]]
+        namespaces = policy if query.get("namespace", "*") == "*" else [query["namespace"]]
         if not any(map(is_allowed, namespaces)):
             return DENIED
+        if url.path == SCHEDULER:
+            return json_reply({"SchedulerConfig": {"PauseEvalBroker": self.is_paused}})
+        if url.path == "/v1/evaluations" and "status" in query:
+            found = [each for each in self._evaluations(query) if is_allowed(each["Namespace"])]
+            return json_reply(found, self.evaluations_index)
         if url.path.startswith("/v1/job/"):
             return self._about_job(query["namespace"], url.path.removeprefix("/v1/job/"))
         if query.get("filter", "").startswith("JobID =="):
@@ -206,11 +226,17 @@ class JobServer:
             "/v1/jobs": ([job for job in self.jobs.values() if not job.get("Dispatched")], self.index),
             "/v1/allocations": (self.restless, self.allocations_index),
             "/v1/deployments": (self.deployments, self.deployments_index),
-            "/v1/evaluations": (self.evaluations, 1),
+            "/v1/evaluations": (self.evaluations, self.evaluations_index),
         }[url.path]
         if "per_page" in query or "prefix" in query:
             items = []
         return json_reply([item for item in items if is_allowed(item["Namespace"])], index)
+
+    def _evaluations(self, query):
+        found = [evaluation for evaluation in self.evaluations if evaluation["Status"] == query["status"]]
+        if "reverse" in query:
+            found.reverse()
+        return found[: int(query.get("per_page", len(found)))]
 
     def _dispatched(self, query):
         runs = [job for _, job in sorted(self.jobs.items()) if job["ID"].startswith(query["prefix"])]
@@ -238,6 +264,8 @@ def _needed_capabilities(path):
     """Return the capabilities of which a request needs one."""
     if path == "/v1/jobs":
         return {"list-jobs"}
+    if path == SCHEDULER:
+        return {"operator:read"}
     if path.endswith("/scale"):
         return {"read-job-scaling", "read-job"}
     return {"read-job"}

@@ -32,12 +32,14 @@ class JobsAPI:
         for job in jobs + runs:
             self._put(job)
         self._services = [job.key for job in jobs if job.kind is Kind.SERVICE]
-        self._indexes = dict.fromkeys(("/v1/jobs", "/v1/deployments", "/v1/allocations"), FIRST_INDEX)
+        self._indexes = dict.fromkeys(
+            ("/v1/jobs", "/v1/deployments", "/v1/allocations", "/v1/evaluations"), FIRST_INDEX
+        )
         self._raft_index = FIRST_INDEX
         self.changes = 0
 
     def change(self) -> None:
-        """Scale the next service by one allocation. That moves the indexes of jobs, deployments and allocations."""
+        """Scale the next service by one allocation. That moves the indexes of all lists."""
         rounds, position = divmod(self.changes, len(self._services))
         self.changes += 1
         job = self._jobs[self._services[position]]
@@ -80,7 +82,7 @@ class JobsAPI:
         lists = {
             "/v1/deployments": self._deployments,
             "/v1/allocations": self._restless_allocations,
-            "/v1/evaluations": self._blocked_evaluations,
+            "/v1/evaluations": self._evaluations,
         }
         if path in lists:
             return _encode(lists[path](query))
@@ -123,7 +125,9 @@ class JobsAPI:
         looping = [job for job in self._jobs.values() if job.loop]
         return [allocation for job in looping for allocation in allocations(job, has_tasks=False)]
 
-    def _blocked_evaluations(self, query: Query) -> list[object]:
+    def _evaluations(self, query: Query) -> list[object]:
+        if "prefix" in query or query.get("status") == "pending":
+            return []  # The scheduler keeps up.
         queued = [job for job in self._jobs.values() if job.kind is Kind.QUEUED_BATCH]
         if "filter" in query:
             # Only dispatched runs are queued, and the filter leaves out those that it does not name.

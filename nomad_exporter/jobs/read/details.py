@@ -1,4 +1,4 @@
-"""What ``read-job`` shows about a whole region: deployments, restless allocations, and why placements fail."""
+"""What ``read-job`` shows about a whole region: deployments, restless allocations, and evaluations."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from nomad_exporter.jobs.read.access import Access, check_access
+from nomad_exporter.jobs.read.backlog import Queue, read_queue
 from nomad_exporter.jobs.read.endpoints.deployments import DEPLOYMENTS_INDEX, Deployments, deployments_request
 from nomad_exporter.jobs.read.endpoints.evaluations import PlacementReasons, placement_reasons_request
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
@@ -28,6 +29,7 @@ MAX_SAMPLES = 20
 
 _NO_DEPLOYMENTS = Deployments()
 _NO_RESTLESS = Restless()
+_NO_QUEUE = Queue()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +41,7 @@ class Details:
     deployments: Deployments = _NO_DEPLOYMENTS
     restless: Restless = _NO_RESTLESS
     placement_reasons: PlacementReasons = field(default_factory=dict)
+    queue: Queue = _NO_QUEUE
     is_token_accepted: bool = False
     """Whether the token has ``read-job`` in any namespace."""
 
@@ -74,6 +77,7 @@ def read_details(
         deployments=deployments,
         restless=_read_restless(session, granted, previous.restless),
         placement_reasons=_read_placement_reasons(session, jobs, run_lists),
+        queue=read_queue(session, granted, run_lists.job_list.jobs, previous.queue),
         is_token_accepted=True,
     )
 

@@ -234,6 +234,24 @@ class Obstacle(StrEnum):
     """Nomad is older than 1.4."""
 
 
+EVALUATIONS_LIMIT = 1000
+"""How many pending evaluations are read, beginning with the oldest."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Backlog:
+    """Work that waits for Nomad's scheduler in a queue that does not move."""
+
+    since: float
+    """When the oldest waiting evaluation became due, or when the queue last moved if that was later."""
+    evaluations: int
+    """The number of pending evaluations that are due, among the oldest ``EVALUATIONS_LIMIT``."""
+    jobs: frozenset[JobKey]
+    """The jobs for which, or for whose runs, these evaluations are. A job may have been purged since."""
+    is_paused: bool | None = None
+    """Whether the evaluation broker is paused. None if that was not read."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Jobs:
     """The jobs of a region. It equals only itself, because comparing thousands of jobs is slow."""
@@ -242,6 +260,8 @@ class Jobs:
     """The jobs, sorted by their keys. An unchanged job stays the same object, and so does an unchanged mapping."""
     namespaces: Mapping[str, frozenset[Capability]] = field(default_factory=dict)
     """The namespaces in which jobs were seen, each with the capabilities that were denied there."""
+    backlog: Backlog | None = None
+    """None if no work has waited for long, or if the token lacks ``read-job``."""
     obstacle: Obstacle | None = None
     failure: Failure | None = None
     """The first failure of a request after the list of jobs. The facts of that request are missing."""

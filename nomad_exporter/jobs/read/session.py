@@ -50,8 +50,8 @@ class JobRequest(Request[T]):
 class JobSession:
     """Sends the requests of one read of jobs through a ``Session``.
 
-    If there is a jobs token, every request has the jobs token. If that token fails, a request for the list or for
-    counts is repeated with the usual token, whose policy may still be that of an earlier release.
+    If there is a jobs token, every request about jobs has the jobs token. If that token fails, a request for the list
+    or for counts is repeated with the usual token, whose policy may still be that of an earlier release.
     """
 
     def __init__(self, session: Session, options: JobOptions) -> None:
@@ -78,6 +78,10 @@ class JobSession:
         if not isinstance(fallback, Failure):
             self._needs_usual_token.add(request.capability)
         return fallback
+
+    def get_with_usual_token(self, request: Request[T]) -> T | Failure:
+        """Send a request that is not about jobs, and so must not have the jobs token."""
+        return self._session.get(request)
 
     @property
     def can_get_single(self) -> bool:

@@ -18,8 +18,8 @@ from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
 from nomad_exporter.jobs.read.run_lists import KINDS_WITH_RUNS, RunLists
 from nomad_exporter.jobs.read.session import JobSession
 
-SCALE_REFRESHES = 19
-"""How many unchanged jobs each read counts again. With the three indexes, a read at rest has 22 requests."""
+SCALE_REFRESHES = 18
+"""How many unchanged jobs each read counts again. With the four indexes, a read at rest has 22 requests."""
 
 HEALTH_SECONDS = 600.0
 """How long after a change each read asks whether a new allocation has become healthy. That moves no index.

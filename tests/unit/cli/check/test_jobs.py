@@ -278,8 +278,8 @@ def test_read_that_gets_no_further_than_the_lists_is_a_lack_of_time(nomad: Nomad
     put_services(nomad, 120)
     nomad.jobs.seconds_per_request = 1.0
 
-    # The first read takes eight seconds. The second read has 2.6 seconds, and spends two of them on the indexes.
-    assert nomad.check(S1).attempt(11.16).answer.remedy.advice.startswith("Raise --timeout")
+    # The first read takes eight seconds. The second read has 3.6 seconds, and spends three of them on the indexes.
+    assert nomad.check(S1).attempt(12.16).answer.remedy.advice.startswith("Raise --timeout")
 
 
 def test_timeout_at_the_deadline_names_the_option_of_the_command(nomad: Nomad) -> None:

@@ -25,11 +25,11 @@ def unread(jobs):
     return [key.id for key, job in jobs.by_key.items() if not job.is_read]
 
 
-def test_read_at_rest_asks_for_three_indexes_and_a_few_counts_and_keeps_the_jobs(server):
+def test_read_at_rest_asks_for_four_indexes_and_a_few_counts_and_keeps_the_jobs(server):
     put_many(server, 100)
     first = server.read()
     second = server.read()
-    assert len(server.requests) == 3 + SCALE_REFRESHES
+    assert len(server.requests) == 4 + SCALE_REFRESHES
     assert second.by_key is first.by_key
 
 
@@ -78,7 +78,7 @@ def test_slow_server_gets_no_request_that_it_has_no_time_for(server):
     server.seconds_per_request = 1.0
     jobs = server.read()
     assert len(server.requests) == 8
-    assert len(unread(jobs)) == 17
+    assert len(unread(jobs)) == 18
     assert jobs.failure is None
 
 

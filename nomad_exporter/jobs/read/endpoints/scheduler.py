@@ -1,0 +1,28 @@
+"""``/v1/operator/scheduler/configuration``: whether an operator has paused the evaluation broker."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Request
+
+
+class _Configuration(Struct, rename="pascal"):
+    pause_eval_broker: bool = False
+
+
+class _Body(Struct, rename="pascal"):
+    scheduler_config: _Configuration
+
+
+_BODY = Decoder(_Body)
+
+
+def _decode(reply: Reply) -> bool:
+    return _BODY.decode(reply.body).scheduler_config.pause_eval_broker
+
+
+IS_PAUSED = Request("/v1/operator/scheduler/configuration", _decode)
+"""Whether the broker is paused. The request needs ``operator:read``."""
