@@ -129,6 +129,10 @@ JOB_FAULTS: Mapping[str, JobFault] = {
     "recount": JobFault(JobOperator.reconcile_summaries, "reconcile the summaries, which forget what was collected"),
     "save-snapshot": JobFault(JobOperator.save_snapshot, "save a snapshot of the jobs"),
     "restore-snapshot": JobFault(JobOperator.restore_snapshot, "restore the saved snapshot, so that indexes fall"),
-    REPAIR: JobFault(JobOperator.repair, "run a working version of each changed job"),
+    "pause-scheduler": JobFault(
+        lambda operator: operator.set_paused(is_paused=True), "pause the evaluation broker, so that nothing is placed"
+    ),
+    "resume-scheduler": JobFault(lambda operator: operator.set_paused(is_paused=False), "resume the evaluation broker"),
+    REPAIR: JobFault(JobOperator.repair, "run a working version of each changed job, and resume the scheduler"),
 }
 """Faults by name. ``REPAIR`` ends all of them."""

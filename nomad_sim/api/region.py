@@ -68,6 +68,20 @@ def raft_configuration(world: World, agent: Agent, request: ApiRequest) -> ApiRe
     return json_response({"Index": 0, "Servers": [_raft_server(world, target, peer) for peer in peers]}, request)
 
 
+def scheduler_configuration(world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
+    """Return the main settings of the scheduler, as ``nomad operator scheduler get-config`` shows them."""
+    target = route_to(world, agent, request)
+    if not isinstance(target, Agent):
+        return error_reply(agent, target)
+    settings = {
+        "MemoryOversubscriptionEnabled": False,
+        "PauseEvalBroker": world.jobs[target.setup.region].is_paused,
+        "RejectJobRegistration": False,
+        "SchedulerAlgorithm": "binpack",
+    }
+    return json_response({"KnownLeader": True, "LastContact": 0, "SchedulerConfig": settings}, request)
+
+
 def _raft_server(world: World, target: Agent, peer: Peer) -> dict[str, Any]:
     leader = world.leader_of(target.name)
     known = member_of(world.server(target.name).gossip, peer)

@@ -112,6 +112,9 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
     "/v1/evaluations": (Route(_with_acl(jobs.list_evaluations)),),
     "/v1/operator/autopilot/health": (Route(_with_world(region.autopilot_health), capability=OPERATOR_READ),),
     "/v1/operator/raft/configuration": (Route(_with_world(region.raft_configuration), capability=OPERATOR_READ),),
+    "/v1/operator/scheduler/configuration": (
+        Route(_with_world(region.scheduler_configuration), capability=OPERATOR_READ),
+    ),
     "/v1/metrics": (Route(_with_world(telemetry.metrics)),),
 }
 

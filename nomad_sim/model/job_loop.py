@@ -30,7 +30,8 @@ def write(world: World, region: str, jobs: Iterable[Job], timing: Timing | None 
     known = world.jobs[region]
     index = known.store.next_index
     nodes = world.nodes[region]
-    after = [scheduler.run_round(job, nodes, world.now, index, timing or world.timing) for job in jobs]
+    run_round = scheduler.run_paused_round if known.is_paused else scheduler.run_round
+    after = [run_round(job, nodes, world.now, index, timing or world.timing) for job in jobs]
     resting = {job.spec.key for job in after if scheduler.is_at_rest(job)}
     busy = (known.busy | {job.spec.key for job in after}) - resting
     world.put_jobs(region, replace(known, store=store.write(known.store, after), busy=busy))

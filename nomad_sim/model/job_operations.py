@@ -92,12 +92,17 @@ class JobOperator:
         restored = store.restore(self.store, known.snapshot)
         self._world.put_jobs(self._region, replace(known, store=restored, busy=frozenset(restored.by_key)))
 
+    def set_paused(self, *, is_paused: bool) -> None:
+        """Pause or resume the scheduler, as ``nomad operator scheduler set-config -pause-eval-broker`` does."""
+        self._propose()
+        self._world.put_jobs(self._region, replace(self._world.jobs[self._region], is_paused=is_paused))
+
     def repair(self) -> None:
         """Register a working version of each standard job that was changed, has failed to deploy or is gone.
 
-        If the newest dispatched run has not succeeded, dispatch another run.
+        If the newest dispatched run has not succeeded, dispatch another run. Resume a paused scheduler.
         """
-        self._propose()
+        self.set_paused(is_paused=False)
         for spec in catalogue.STANDARD:
             known = self.store.by_key.get(spec.key)
             # After an automatic revert, the specification is the standard one, and the failure is the last but one.

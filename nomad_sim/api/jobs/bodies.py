@@ -267,6 +267,24 @@ def blocked_evaluation(job: Job, nodes: Nodes) -> Json:
     }
 
 
+def pending_evaluation(job: Job, created: float) -> Json:
+    """Return the evaluation of a job that has waited for the scheduler since ``created``."""
+    return {
+        "ID": job.uuid(f"pending evaluation at {created}"),
+        "Namespace": job.spec.key.namespace,
+        "JobID": job.spec.key.id,
+        "Type": job.spec.type,
+        "Priority": PRIORITY,
+        "Status": PENDING,
+        "TriggeredBy": "periodic-job" if job.spec.parent_id and not job.spec.is_dispatched else "job-register",
+        "JobModifyIndex": job.spec_index,
+        "CreateIndex": job.spec_index,
+        "ModifyIndex": job.spec_index,
+        "CreateTime": go.nanoseconds(created),
+        "ModifyTime": go.nanoseconds(created),
+    }
+
+
 def _placement_metrics(queued: int, available: int) -> Json:
     """Return why a group was not placed: all ``available`` nodes lack CPU, or there is no node."""
     unused = ("ClassExhausted", "ClassFiltered", "ConstraintFiltered", "QuotaExhausted", "ResourcesExhausted")

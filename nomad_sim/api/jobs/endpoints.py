@@ -138,15 +138,17 @@ def _list_deployments(query: Query) -> ApiResponse:
     found = (
         bodies.deployment_body(job, deployment, query.version, query.world.timing)
         for job in query.jobs()
-        for deployment in job.deployments
+        for deployment in job.begun_deployments
     )
     return _page(query, map(_item, found), query.store.indexes.deployments)
 
 
 def _list_evaluations(query: Query) -> ApiResponse:
-    """Return the blocked evaluations; the model has no others."""
-    is_selected = query.request.first("status") in ("", "blocked")
-    found = (bodies.blocked_evaluation(job, query.nodes) for job in query.jobs() if job.queued and is_selected)
+    """Return the blocked evaluations, and those that wait for a paused scheduler. The model has no others."""
+    jobs = query.jobs()
+    blocked = [bodies.blocked_evaluation(job, query.nodes) for job in jobs if job.queued]
+    pending = [bodies.pending_evaluation(job, job.waits_since) for job in jobs if job.waits_since is not None]
+    found = (each for each in blocked + pending if query.request.first("status") in ("", each["Status"]))
     return _page(query, map(_item, found), query.store.indexes.evaluations)
 
 

@@ -17,9 +17,25 @@ def run_round(job: Job, nodes: Nodes, now: float, index: int, timing: Timing) ->
     """Return the job after all that is due at ``now``; ``index`` is the index of this write."""
     if job.spec.is_template:
         return job
-    job = _plan_replacements(job, now)
+    job = _plan_replacements(replace(job, waits_since=None), now)
     job = _advance_allocations(job, nodes, now, timing)
     job = versions.watch_deployment(job, now, index, timing)
+    return _stop_and_place(job, nodes, now)
+
+
+def run_paused_round(job: Job, nodes: Nodes, now: float, index: int, timing: Timing) -> Job:
+    """Return the job after a round in which tasks and deployments go on, but the scheduler's work only waits."""
+    if job.spec.is_template:
+        return job
+    job = _advance_allocations(job, nodes, now, timing)
+    if job.waits_since is None and _stop_and_place(_plan_replacements(job, now), nodes, now) != job:
+        job = replace(job, waits_since=now)
+    if job.deployment not in job.begun_deployments:
+        return job
+    return versions.watch_deployment(job, now, index, timing)
+
+
+def _stop_and_place(job: Job, nodes: Nodes, now: float) -> Job:
     job = _stop_unwanted(job, now)
     job = _place_missing(job, nodes, now)
     return _update_next(job, nodes, now)
@@ -27,7 +43,7 @@ def run_round(job: Job, nodes: Nodes, now: float, index: int, timing: Timing) ->
 
 def is_at_rest(job: Job) -> bool:
     """Return whether a job stays as it is until a user or a node changes something."""
-    is_steady = all(map(allocations.is_steady, job.live))
+    is_steady = job.waits_since is None and all(map(allocations.is_steady, job.live))
     return is_steady and not (job.is_deploying or job.awaits_replacement or job.spec.schedule)
 
 

@@ -164,6 +164,8 @@ class Job:
     """When a place whose allocation has ended gets a new allocation; infinity for never."""
     queued: tuple[str, ...] = ()
     """The group of each allocation for which there is no node."""
+    waits_since: float | None = None
+    """Since when the job has had a pending evaluation, because the scheduler is paused."""
     collected: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """The number of allocations that garbage collection has removed, by group and status."""
     last_launch: float = 0.0
@@ -182,6 +184,11 @@ class Job:
         return next((each for each in self.deployments if each.version == self.version), None)
 
     @property
+    def begun_deployments(self) -> list[Deployment]:
+        """The deployments that Nomad has. It is the scheduler that creates them, so none begins during a pause."""
+        return [each for each in self.deployments if self.waits_since is None or each.created < self.waits_since]
+
+    @property
     def is_deploying(self) -> bool:
         """Whether the deployment of the current version has not ended."""
         return self.deployment is not None and self.deployment.status == RUNNING
@@ -194,7 +201,7 @@ class Job:
     @property
     def status(self) -> str:
         """Nomad's status of the job, which says little about its health."""
-        return RUNNING if self.is_deploying else self.older_status
+        return RUNNING if self.is_deploying and self.deployment in self.begun_deployments else self.older_status
 
     @property
     def older_status(self) -> str:
@@ -206,7 +213,7 @@ class Job:
         # In a deployment, a failure gets its evaluation only a moment later. Until then, the job seems given up.
         is_planned = any(each.is_replacement_planned and not each.is_stopped for each in self.allocations)
         has_evaluation = self.awaits_replacement and (is_planned or not self.is_deploying)
-        return PENDING if self.queued or has_evaluation else DEAD
+        return PENDING if self.queued or has_evaluation or self.waits_since is not None else DEAD
 
     @property
     def summary(self) -> Counter[tuple[str, str]]:

@@ -55,6 +55,8 @@ class RegionJobs:
     """The jobs of the last purge, whose counters the clients keep for a while."""
     snapshot: JobStore | None = None
     """The store when a user last saved a snapshot."""
+    is_paused: bool = False
+    """Whether an operator has paused the evaluation broker."""
 
 
 def write(store: JobStore, jobs: Iterable[Job]) -> JobStore:
@@ -168,8 +170,8 @@ def _changed_tables(before: Job | None, job: Job, index: int) -> set[str]:
     has_changed = {
         "jobs": index in (job.modify_index, job.summary_index),
         "allocations": job.allocations != (before.allocations if before else ()),
-        "deployments": job.deployments != (before.deployments if before else ()),
-        "evaluations": job.summary_index == index,
+        "deployments": job.begun_deployments != (before.begun_deployments if before else []),
+        "evaluations": job.summary_index == index or job.waits_since != (before.waits_since if before else None),
     }
     return {table for table, is_changed in has_changed.items() if is_changed}
 

@@ -26,6 +26,7 @@ THEMES = (
     ("dispatch", "dispatch-failing", "dispatch-hanging", "add-schedule", "drain"),
     ("drain", "kill", "bring-back"),
     ("save-snapshot", "restore-snapshot", "restore-snapshot"),
+    ("pause-scheduler", "resume-scheduler"),
     ("collect-garbage", "collect-garbage", "recount"),
 )
 """Actions that belong together, such as the faults of one job."""

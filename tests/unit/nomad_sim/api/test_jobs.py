@@ -368,6 +368,18 @@ def test_prefix_and_status_select(api: NomadApi) -> None:
     assert get(api, "/v1/deployments?prefix=00000000") == []
 
 
+def test_new_job_has_only_a_pending_evaluation_while_the_scheduler_is_paused(api: NomadApi) -> None:
+    inject_job_fault(api.cluster, "pause-scheduler")
+    before = index(api, "evaluations")
+    api.cluster.jobs_of(SERVER).run(TOO_BIG)
+
+    assert get(api, "/v1/operator/scheduler/configuration")["SchedulerConfig"]["PauseEvalBroker"] is True
+    assert [(each["JobID"], each["Status"]) for each in get(api, "/v1/evaluations")] == [("too-big", "pending")]
+    assert index(api, "evaluations") > before
+    assert stub(api, "too-big")["Status"] == "pending"
+    assert "too-big" not in ids(get(api, "/v1/deployments"), "JobID")
+
+
 def test_id_may_have_any_characters(api: NomadApi) -> None:
     job_id = 'a/b?c%"日本'
     api.cluster.jobs_of(SERVER).run(replace(WEB, key=Key("default", job_id)))

@@ -239,6 +239,20 @@ def test_only_old_garbage_is_collected_by_itself(cluster: Cluster) -> None:
     ]
 
 
+def test_paused_scheduler_places_nothing_until_it_is_resumed(cluster: Cluster) -> None:
+    inject(cluster, "pause-scheduler", 0.0)
+    inject(cluster, "deploy", 100.0)
+    assert {each.version for each in job(cluster, API).live} == {0}
+    assert [each.spec.key.id for each in store(cluster).by_key.values() if each.waits_since] == [
+        "api",
+        "backup/periodic-60",
+    ]
+
+    inject(cluster, "resume-scheduler", 40.0)
+    assert {each.version for each in job(cluster, API).live} == {1}
+    assert not any(each.waits_since for each in store(cluster).by_key.values())
+
+
 @pytest.mark.parametrize("fault", sorted(JOB_FAULTS.keys() - {"promote", "restore-snapshot", REPAIR}))
 def test_repair_ends_the_fault(cluster: Cluster, fault: str) -> None:
     inject(cluster, fault, 65.0)
