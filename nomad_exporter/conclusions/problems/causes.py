@@ -7,9 +7,12 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.conclusions.problems.of_scheduler import last_backlog
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.jobs.read.model import PlacementReason
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import Backlog, PlacementReason
 from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.verdicts.cluster import ClusterState
@@ -40,6 +43,11 @@ class _Suspects:
     def by_driver(self) -> Mapping[tuple[RegionKey, str], Problem]:
         """The first problem of each unhealthy driver, by the region and the driver's name."""
         return {(each.region, each.about.driver): each for each in reversed(self.problems) if each.about.driver}
+
+    @cached_property
+    def backlogs(self) -> Mapping[RegionKey, Backlog | None]:
+        """The work that waits for the scheduler of each region."""
+        return {entry.region: last_backlog(entry) for entry in self.situation.jobs}
 
     def find(self, kinds: Iterable[Kind], region: RegionKey, name: str = "") -> Problem | None:
         """Return the problem of a region, an agent or a node that has the first of these kinds."""
@@ -141,6 +149,28 @@ def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
     return next(filter(None, candidates), None)
 
 
+def _stalled_scheduler(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
+    judged = problem.about.job
+    backlog = suspects.backlogs.get(problem.region)
+    if judged is None or backlog is None or judged.job.key not in backlog.jobs or not _only_lacks_allocations(judged):
+        return None
+    # A job that was broken long before the stall stays its own fault, although its repair now waits, too.
+    trouble = judged.verdict.trouble
+    if trouble and 0 < trouble.began < backlog.since - NOTICE_SECONDS:
+        return None
+    return suspects.find([Kind.SCHEDULING_STALLED], problem.region)
+
+
+def _only_lacks_allocations(judged: JudgedJob) -> bool:
+    verdict = judged.verdict
+    if verdict.state in (JobState.UNPLACEABLE, JobState.DEPLOYMENT_STUCK):
+        return verdict.cause is Cause.UNKNOWN
+    if verdict.state is JobState.RUN_HANGS:
+        return not any(group.running or group.starting for group in judged.job.groups)
+    return verdict.state in (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
+
+
 _BROKEN_JOBS = frozenset(
     {
         Kind.JOB_DOWN,
@@ -161,5 +191,6 @@ _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem |
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
     (_BROKEN_JOBS, _node_of_lost_allocation),
     (_BROKEN_JOBS, _unhealthy_driver),
+    (_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, _stalled_scheduler),
 )
 """Kinds of effects, and what finds their cause. A kind gets its own cause before a later rule makes it a cause."""

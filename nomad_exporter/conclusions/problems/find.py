@@ -12,6 +12,7 @@ from nomad_exporter.conclusions.problems.of_critical_jobs import problems_of_cri
 from nomad_exporter.conclusions.problems.of_exporter import problems_of_exporter
 from nomad_exporter.conclusions.problems.of_jobs import problems_of_jobs
 from nomad_exporter.conclusions.problems.of_nodes import problems_of_nodes
+from nomad_exporter.conclusions.problems.of_scheduler import problems_of_scheduler
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
 
@@ -19,6 +20,7 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_clusters,
     problems_of_agents,
     problems_of_nodes,
+    problems_of_scheduler,
     problems_of_critical_jobs,
     problems_of_jobs,
     problems_of_exporter,
