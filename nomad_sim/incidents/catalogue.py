@@ -40,6 +40,7 @@ _ALL = (
     workloads.JOB_DOES_NOT_FIT,
     workloads.TASK_CRASHES,
     workloads.TASK_OUT_OF_MEMORY,
+    workloads.SCHEDULER_PAUSED,
     workloads.TELEMETRY_FILTERED,
 )
 

@@ -108,6 +108,26 @@ TASK_OUT_OF_MEMORY = Incident(
     alerts=("NomadJobDown", "NomadTaskOutOfMemory"),
 )
 
+SCHEDULER_PAUSED = Incident(
+    "scheduler-paused",
+    "Somebody has paused the scheduler and forgotten it. Nomad accepts jobs, but places nothing.",
+    (
+        Step(
+            "The evaluation broker is paused, and a new version of api is submitted. The old version keeps running.",
+            (Action("pause-scheduler"), Action("deploy")),
+            _HEALTHY,
+            (JobExpectation(API.key, "running"),),
+        ),
+        Step(
+            "The broker is resumed, and the new version is deployed.",
+            (Action("resume-scheduler"),),
+            _HEALTHY,
+            (JobExpectation(API.key, "running", 2 * DEPLOYMENT),),
+        ),
+    ),
+    alerts=("NomadSchedulingStalled",),
+)
+
 _RESTARTED = (healthy(SERVERS), client_ready(Role.CLIENT, after=HEARTBEAT))
 
 TELEMETRY_FILTERED = Incident(

@@ -63,6 +63,7 @@ COURSES = {
     "job-does-not-fit": Course(17, 7),
     "task-crashes": Course(12, 65, ("NomadDeploymentFailed",)),
     "task-out-of-memory": Course(5, 70, ("NomadTaskRestarting",)),
+    "scheduler-paused": Course(2, 7),
     "telemetry-filtered": Course(20, 2),
 }
 

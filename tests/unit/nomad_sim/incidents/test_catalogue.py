@@ -52,6 +52,7 @@ EXPECTED_NAMES = [
     "job-does-not-fit",
     "task-crashes",
     "task-out-of-memory",
+    "scheduler-paused",
     "telemetry-filtered",
 ]
 
