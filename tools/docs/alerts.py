@@ -7,8 +7,8 @@ from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 
 OFFSETS = {
-    "NomadClientsUnreachable": "5m",
-    "NomadDriverUnhealthy": "5m",
+    "NomadRegionLost": "3m",
+    "NomadClientsUnreachable": "8m",
     "NomadAllocationsQueued": "10m",
     "NomadAllocationsPending": "10m",
 }
@@ -16,6 +16,8 @@ OFFSETS = {
 
 WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s"}
 """The delays of the alerts that wait only inside their expression."""
+
+_CONFIRMATION = "[its confirmation](problems.md#when-a-problem-is-confirmed)"
 
 
 def alerts() -> str:
@@ -34,6 +36,8 @@ def _fires_after(alert: Rule) -> str:
     name = alert["alert"]
     if name in WINDOWS:
         return WINDOWS[name]
+    if "confirmed" in alert["expr"]:
+        return _CONFIRMATION
     if name in OFFSETS:
         return durations.text(durations.seconds(alert["for"]) + durations.seconds(OFFSETS[name]))
     return _wait(alert["for"])

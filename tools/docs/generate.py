@@ -25,6 +25,7 @@ from tools.docs.exporter import (
     limits,
     metrics,
     paths,
+    problem_kinds,
     settings,
     verdict_reasons,
 )
@@ -65,6 +66,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
     "performance.md": {"limits": limits},
     "metrics.md": {"metrics": metrics},
+    "problems.md": {"kinds": problem_kinds},
     "jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
     "runbooks.md": {"alerts": alerts},
