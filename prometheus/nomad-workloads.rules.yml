@@ -5,7 +5,9 @@
 # Prometheus stores Nomad's label job as exported_job. Alerts have nomad_job and nomad_namespace.
 #
 # Thresholds, beside the `for` of each alert:
-#   offset 10m  NomadAllocationsQueued, nomad:job_pending:count: the default progress_deadline of a deployment.
+#   offset 10m  nomad:job_pending:count: the default progress_deadline of a deployment.
+#   offset 13m  NomadAllocationsQueued, NomadAllocationsPending: a part of their wait of 15 minutes. A `for` between
+#   offset 3m   2m and 10m does not survive a restart of Prometheus. NomadTaskRestarting waits 5 minutes in this way.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
 #   / 2         nomad:job_failing:count: a group that keeps more than half of its allocations has recovered.
 #   15m         nomad:job_running:before_update: longer than the default progress_deadline, by which an update has failed.
@@ -150,12 +152,12 @@ groups:
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_complete[1h])
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
 
-      # The same run must have waited ten minutes ago: a queue of dispatched jobs that moves is no fault.
+      # The same run must have waited 13 minutes ago: a queue of dispatched jobs that moves is no fault.
       # Nomad keeps the count of a task group that was removed while it was queued, even after a stop of the job.
       - alert: NomadAllocationsQueued
         expr: |
           sum by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 10m
+            nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 13m
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
@@ -184,7 +186,11 @@ groups:
       # An allocation is also pending between two restarts of its task, which has its own alert.
       - alert: NomadAllocationsPending
         expr: |
-          sum without (task_group) (nomad:job_pending:count unless ignoring (task, agent, alloc_id) nomad:task_restarting:count)
+          sum without (task_group) (
+            nomad:job_pending:count
+            and ignoring (exported_job, status) nomad:job_allocations:count{status="starting"} offset 13m
+            unless ignoring (task, agent, alloc_id) nomad:task_restarting:count
+          )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 2m
@@ -275,7 +281,7 @@ groups:
 
       - alert: NomadTaskRestarting
         expr: |
-          sum without (agent, alloc_id) (nomad:task_restarting:count)
+          sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
         for: 2m
         labels:

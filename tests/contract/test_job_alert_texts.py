@@ -1,9 +1,11 @@
 """The texts and labels of the alerts about jobs: the exporter's series, as a real promtool expands them."""
 
+import json
 import re
 import shlex
 
 import pytest
+import yaml
 from msgspec.structs import replace
 
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
@@ -89,6 +91,19 @@ def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_export
         "meta_team": "shop",
         "meta_tier": "1",
     }
+
+
+def test_one_rule_of_the_manual_alerts_on_every_problem(series, tmp_path):
+    manual = (JOB_RULES.parent.parent / "docs" / "problems.md").read_text()
+    rule = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
+    file = tmp_path / "own.rules.yml"
+    file.write_text(json.dumps({"groups": [{"name": "own", "rules": yaml.safe_load(rule)}]}))
+    of_one_exporter = {key: values for key, values in series.items() if 'instance="e2"' in key}
+
+    found = firing_alerts(of_one_exporter, ["NomadProblem"], 3, tmp_path, file)
+
+    assert len(rule.splitlines()) == 5
+    assert {texts["summary"] for _, texts in found} == {f"job_down {name} in default" for name in (*ODD_IDS, "owned")}
 
 
 def test_each_broken_job_of_a_real_cluster_raises_an_alert_and_no_other_job_does(tmp_path):

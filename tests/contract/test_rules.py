@@ -31,6 +31,7 @@ from tests.support.rule_tests import (
     firing_alerts,
     interrupted,
     labelled,
+    problem,
 )
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, RULES, link_runbooks, load_alerts, load_rules
@@ -55,7 +56,7 @@ def on_time(case: Case, series: Series) -> RuleTest:
     before, later = round((START + case.fires) / 2), case.fires + 2
     firing = dict.fromkeys((case.fires, later, later + 1), case.firing)
     lost = interrupted(series if case.is_about_newest_scrape else interrupted(series, before), later)
-    return RuleTest("fires on time, whatever scrape fails", lost, {case.silent: {}, **firing})
+    return RuleTest("fires on time, whatever scrape fails", lost, {case.silent: case.sooner, **firing})
 
 
 def twice(case: Case, series: Series) -> RuleTest:
@@ -63,7 +64,9 @@ def twice(case: Case, series: Series) -> RuleTest:
     firing = {
         alert: 2 if case.is_about_exporter and alert[1] == WARNING else number for alert, number in case.firing.items()
     }
-    return RuleTest("fires once for a pair", series | incident(case, SECOND), {case.silent: {}, case.fires: firing})
+    return RuleTest(
+        "fires once for a pair", series | incident(case, SECOND), {case.silent: case.sooner, case.fires: firing}
+    )
 
 
 def ends(case: Case, series: Series) -> RuleTest:
@@ -355,7 +358,9 @@ def test_agent_that_died_while_its_exporter_was_away_keeps_its_region(tmp_path, 
     back = START + minutes_away
     before = ended(healthy(), START)
     dead = (flat(f"nomad_agent_info.*agent=.{agent}", None), (f"nomad_agent_live.*agent=.{agent}", [(0, 120)]))
-    after = begun(changed(healthy(SECOND), *dead, start=0), back)
+    labels = f'job="nomad",instance="{SECOND}",nomad_cluster="prod",nomad_region="unknown",agent="{agent}"'
+    silent = {problem(labels, "agent_silent"): [(1, 120)]}
+    after = begun(changed(healthy(SECOND), *dead, start=0) | silent, back)
 
     alerts = firing_alerts(before | after, ["NomadAgentNotLive", "NomadClientsUnreachable"], back + 20, tmp_path)
 
@@ -433,7 +438,7 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
     own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
     used = {name for rule in load_rules([RULES]) for name in re.findall(r"\bnomad_\w+", rule["expr"])}
 
-    assert used - {"nomad_cluster", "nomad_region"} <= FAMILY_NAMES | own
+    assert used - {"nomad_cluster", "nomad_fault", "nomad_region"} <= FAMILY_NAMES | own
 
 
 def test_every_alert_has_its_texts() -> None:

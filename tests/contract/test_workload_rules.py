@@ -118,6 +118,11 @@ def stopped(job, at):
     return {f'nomad_job_state{{{labels},state="stopped",condition="ok"}}': [(None, at), (1, LONG)]}
 
 
+def muted(job):
+    labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
+    return {f"nomad_job_muted{{{labels}}}": [(1, LONG)]}
+
+
 def case(name, series, firing):
     return RuleTest(name, series, firing, WORKLOAD_RULES)
 
@@ -213,6 +218,11 @@ HARMLESS = {
     "client that reconnects soon": web(running=steps(0, 3, every=9), unknown=steps(3, 0, every=9)),
     "stopped job with unknown allocations": web(running=steps(0), unknown=steps(3)) | stopped("web", START),
     "stopped job whose counts are wrong": web(queued=steps(3), starting=steps(9)) | stopped("web", START),
+    "muted job": web(queued=steps(3), starting=steps(9), unknown=steps(30), lost=steps(3))
+    | counter(steps(*range(2, 80, 3)))
+    | counter(ONCE, "oom_killed")
+    | muted("web"),
+    "muted job that crashes": CRASHED | muted("crashes"),
     "canaries of an old job that fail": web(20, running=steps(6, 3), failed=steps(0, 3)),
     "failure after scaling down": web(20, running=steps(1), complete=steps(3), failed=steps(0, 1)),
     "update that fails and is reverted": web(20, running=steps(2, 1, 3), complete=steps(2), failed=steps(0, 3)),

@@ -25,8 +25,8 @@ class Case:
     """An alert, and what its incident changes from the minute ``START`` on.
 
     ``delay`` is the number of minutes until the expression of the alert holds. ``others`` are further alerts of the
-    same incident at that time. With ``has_better_view``, an exporter that sees no fault prevents the alert. With
-    ``is_about_newest_scrape``, a failed one delays it.
+    same incident that fire with this alert, and ``sooner`` are those that fire before it. With ``has_better_view``, an
+    exporter that sees no fault prevents the alert. With ``is_about_newest_scrape``, a failed one delays it.
     """
 
     alert: str
@@ -34,6 +34,7 @@ class Case:
     changes: Sequence[Change]
     delay: float = 0
     others: Firing = field(default_factory=dict)
+    sooner: Firing = field(default_factory=dict)
     has_better_view: bool = False
     is_about_exporter: bool = False
     is_about_newest_scrape: bool = False
@@ -55,7 +56,7 @@ class Case:
     @property
     def firing(self) -> Firing:
         """The alerts that are firing at ``fires``."""
-        return {(self.alert, self.severity): 1, **self.others}
+        return {(self.alert, self.severity): 1, **self.sooner, **self.others}
 
     @property
     def length(self) -> float:
@@ -142,7 +143,7 @@ CASES = [
             (r"nomad_agent_info.*agent=.c1.*1\.10\.5", [(1, 400)]),
         ],
     ),
-    Case("NomadClientsNotReady", WARNING, down("12"), others={("NomadNodeDown", WARNING): 2}),
+    Case("NomadClientsNotReady", WARNING, down("12"), sooner={("NomadNodeDown", WARNING): 2}),
     Case("NomadClientsNotReady", CRITICAL, down("123"), others={("NomadNodeDown", WARNING): 3}),
     Case("NomadNodeDown", WARNING, down("1")),
     Case("NomadNodeDisconnected", WARNING, down("1", "disconnected")),

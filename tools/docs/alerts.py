@@ -9,8 +9,9 @@ from tools.rules import Rule, load_alerts
 OFFSETS = {
     "NomadRegionLost": "3m",
     "NomadClientsUnreachable": "8m",
-    "NomadAllocationsQueued": "10m",
-    "NomadAllocationsPending": "10m",
+    "NomadAllocationsQueued": "13m",
+    "NomadAllocationsPending": "13m",
+    "NomadTaskRestarting": "3m",
 }
 """The alerts whose expression requires that the fault was already there this long ago, which adds to their ``for``."""
 

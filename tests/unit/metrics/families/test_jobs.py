@@ -20,13 +20,13 @@ REGION_LABELS = 'nomad_cluster="prod",nomad_region="eu"'
 JOB_LABELS = f'{REGION_LABELS},nomad_namespace="shop",nomad_job="pay"'
 
 
-def judged(job, critical=()):
-    return judge_jobs(critical, Jobs(by_key={job.key: job}), None, NOON).by_key[job.key]
+def judged(job, critical=(), muted=()):
+    return judge_jobs(critical, Jobs(by_key={job.key: job}), None, NOON, muted=muted).by_key[job.key]
 
 
-def render(job, meta_keys=(), critical=()):
+def render(job, meta_keys=(), **patterns):
     metrics = job_metrics(meta_keys)
-    item = judged(job, critical)
+    item = judged(job, **patterns)
     return b"".join(render_table(metrics.item_families, InRegion(REGION, item), metrics.item_labels(REGION, item)))
 
 
@@ -137,6 +137,11 @@ def test_chosen_meta_keys_become_labels():
 
 def test_chosen_job_is_critical():
     assert lines(service(), "critical", critical=("shop/*",)) == ["critical 1"]
+
+
+def test_chosen_job_is_muted():
+    assert lines(service(), "muted", muted=("shop/*",)) == ["muted 1"]
+    assert lines(service(), "muted") == []
 
 
 def test_names_survive_the_exposition():
