@@ -54,7 +54,8 @@ route:
             #   receiver: shop
 
         # A job's own fault is one group, together with the alerts from the telemetry of that job.
-        - matchers: [nomad_job!=""]
+        # Allocations that are queued or unknown point to the clients, so many jobs have these alerts at once.
+        - matchers: [nomad_job!="", alertname!~"NomadAllocationsQueued|NomadAllocationsUnknown"]
           group_by: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
           group_wait: 10s
           group_interval: 10s
@@ -143,13 +144,13 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadAllocationsQueued"]
     equal: [cluster, nomad_cluster, nomad_region]
 
-  # The first alert about a broken server names it. The other servers report the same server as failed much later.
+  # The first alert about a broken server names it. The alerts from gossip about the same server come much later.
   - source_matchers:
       - alert_source="nomad-exporter"
       - alertname=~"NomadAgentNotLive|NomadLeaderContactLost|NomadApplyLag"
       - nomad_fault="servers"
       - member!=""
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadServerFailed"]
+    target_matchers: [alert_source="nomad-exporter", alertname=~"NomadServerFailed|NomadGossipUnhealthy"]
     equal: [cluster, job, nomad_cluster, nomad_region, member]
 
   # An alert that names a broken server says more than the symptoms of the region, which name none.

@@ -116,6 +116,7 @@ INHIBITED = {
     "dead server, failed server": (DEAD_SERVER, FAILED_SERVER),
     "dead server, no tolerance": (DEAD_SERVER, NO_TOLERANCE),
     "lost contact, failed server": (of_server("NomadLeaderContactLost"), FAILED_SERVER),
+    "lag, missed gossip": (of_server("NomadApplyLag"), alert("NomadGossipUnhealthy", agent="s1", member="s1")),
     "lag, no tolerance": (of_server("NomadApplyLag"), NO_TOLERANCE),
     "failed server, missing voters": (FAILED_SERVER, of_servers("NomadVotersMissing")),
     "failed server, no convergence": (FAILED_SERVER, of_servers("NomadServersNotConverging")),
@@ -270,6 +271,10 @@ NOTIFICATIONS = {
         [("pager", 2), ("tickets", 1)],
     ),
     "job and its telemetry": ([JOB_DOWN, OUT_OF_MEMORY], [("tickets", 2)]),
+    "full cluster, seen only in the telemetry": (
+        [from_telemetry("NomadAllocationsQueued", nomad_job=job) for job in "abc"],
+        [("tickets", 3)],
+    ),
     "two jobs": ([JOB_DOWN, of_job("NomadJobDown", nomad_job="cart")], [("tickets", 1)] * 2),
     "two jobs of a team": (
         [of_job("NomadJobDown", nomad_job=job, meta_team="shop") for job in "ab"],

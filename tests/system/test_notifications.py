@@ -24,7 +24,7 @@ from tests.support.alertmanager import (
     running_alertmanager,
     running_slack,
 )
-from tests.support.real_tools import require_tool
+from tests.support.real_tools import require_file, require_tool, skip_or_fail
 from tests.support.waiting import eventually, eventually_equal
 
 DOCS = CONFIG.parents[1] / "docs"
@@ -246,9 +246,10 @@ def merge(own: str, folder: Path) -> str:
 def stock(request: pytest.FixtureRequest) -> str:
     if request.param == "upstream":
         return LIKE_UPSTREAM
-    if not DEBIAN_FILE.exists() or "team-X-mails" not in DEBIAN_FILE.read_text():
-        pytest.skip(f"{DEBIAN_FILE} is not Debian's stock file")
-    return DEBIAN_FILE.read_text()
+    text = require_file(DEBIAN_FILE).read_text()
+    if "team-X-mails" not in text:
+        skip_or_fail(f"{DEBIAN_FILE} is not Debian's stock file")
+    return text
 
 
 def test_after_the_merge_a_critical_job_hides_no_other_job(tmp_path: Path, slack: Slack, stock: str) -> None:
