@@ -109,15 +109,13 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadNoLeader"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
-  # Without a leader, no client is ready, and the other alerts about servers add nothing. A dead client is still sent.
-  # So are the alerts about certificates, because an expired certificate may be the cause.
+  # Without a leader, no client is ready, and these alerts about servers add nothing. The alerts about certificates are
+  # still sent, because an expired certificate may be the cause. So is NomadAgentNotLive: the last dead server returns
+  # after the quorum, so its inhibited alert would be sent after the repair.
   - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
     target_matchers:
       - alert_source="nomad-exporter"
       - alertname=~"NomadClientsNotReady|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping"
-    equal: [cluster, job, nomad_cluster, nomad_region]
-  - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadAgentNotLive", nomad_fault="servers"]
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # Without a working leader, jobs cannot be read, and nothing is scheduled.

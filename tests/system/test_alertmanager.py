@@ -104,7 +104,6 @@ INHIBITED = {
     "no exporter, one exporter": (NO_EXPORTER, {**NO_EXPORTER, "severity": "warning", "instance": "e1"}),
     "two leaders, conflicting views": (alert("NomadTwoLeaders", "critical"), alert("NomadConflictingViews")),
     "no quorum, no leader": (NO_QUORUM, NO_LEADER),
-    "no quorum, dead server": (NO_QUORUM, DEAD_SERVER),
     "no leader, most clients": (NO_LEADER, MOST_CLIENTS),
     "no leader, lost contact": (NO_LEADER, of_server("NomadLeaderContactLost")),
     "no leader, lag": (NO_LEADER, of_server("NomadApplyLag")),
@@ -133,6 +132,7 @@ INHIBITED = {
 KEPT = {
     "one failing poll, unread jobs": (alert("NomadPollFailing", reason="tls"), UNREAD),
     "no exporter, another scrape job": (NO_EXPORTER, {**SILENT_CLIENT, "job": "nomad-nodes"}),
+    "no quorum, dead server": (NO_QUORUM, DEAD_SERVER),
     "no quorum, dead client": (NO_QUORUM, NODE_DOWN),
     "no quorum, silent client": (NO_QUORUM, SILENT_CLIENT),
     "no quorum, unreachable clients": (NO_QUORUM, alert("NomadClientsUnreachable")),
@@ -265,7 +265,10 @@ NOTIFICATIONS = {
     "full cluster": (twenty_jobs("capacity"), [*FOR_PAGER_AND_TEAM, ("tickets", 14)]),
     "dead server": ([DEAD_SERVER, FAILED_SERVER, *SLOW_SYMPTOMS], [("tickets", 1)]),
     "server that has left": (SLOW_SYMPTOMS, [("tickets", 3)]),
-    "lost quorum": ([NO_QUORUM, NO_LEADER, DEAD_SERVER, MOST_CLIENTS, UNREAD, *SLOW_SYMPTOMS], [("pager", 1)]),
+    "lost quorum": (
+        [NO_QUORUM, NO_LEADER, DEAD_SERVER, of_server("NomadAgentNotLive", "s2"), MOST_CLIENTS, UNREAD, *SLOW_SYMPTOMS],
+        [("pager", 1), ("tickets", 2)],
+    ),
     "most clients": (
         [MOST_CLIENTS, NODE_DOWN, of_job("NomadJobDown", "critical", nomad_fault="clients")],
         [("pager", 2), ("tickets", 1)],
