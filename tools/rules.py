@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import json
-import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import yaml
+
+from nomad_exporter.cli.init.rules import Rule as Rule
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
 """The rules for the exporter's metrics about agents, clusters and itself."""
@@ -21,9 +21,6 @@ JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
 """The rules for the state of jobs, as the exporter judges it."""
 
 FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
-
-Rule = Mapping[str, Any]
-"""A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
 
 
 def load_rules(files: Sequence[Path] = FILES) -> Sequence[Rule]:
@@ -38,11 +35,7 @@ def load_alerts(files: Sequence[Path] = FILES) -> Sequence[Rule]:
 
 def link_runbooks(rules: str, address: str) -> str:
     """Return the file's text with another address of the runbooks; its anchors are those of ``docs/runbooks.md``."""
-
-    def link(found: re.Match[str]) -> str:
-        return f"runbook_url: {json.dumps(f'{address}#{found[1].lower()}')}"
-
-    return re.sub(r"runbook_url: .*#(\w+).?$", link, rules, flags=re.MULTILINE)
+    return change_rules(rules, RuleChanges(runbooks=address))
 
 
 if __name__ == "__main__":

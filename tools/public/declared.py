@@ -14,6 +14,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.changes.events import Kind
 from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.cli import entry
+from nomad_exporter.cli.init import alerts_file
 from nomad_exporter.cli.options import EnvOnlyOption
 from nomad_exporter.conclusions.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.conclusions.problems.faults import Fault
@@ -86,6 +87,13 @@ def web_file_keys() -> Iterator[str]:
     yield from web_file.SECTIONS
     yield from (f"{section}.{key}" for section, keys in web_file.SECTIONS.items() for key in keys)
     yield from (f"http_server_config.headers.{name}" for name in web_file.HEADERS)
+
+
+def alerts_file_keys() -> Iterator[str]:
+    yield from alerts_file.KEYS
+    yield from (f"ephemeralNodes.{key}" for key in alerts_file.EPHEMERAL_KEYS)
+    yield from (f"alerts.ALERT.{key}" for key in alerts_file.ALERT_KEYS)
+    yield from (f"alerts.ALERT.SEVERITY.{key}" for key in alerts_file.ALERT_KEYS)
 
 
 def chart_values() -> Iterator[str]:

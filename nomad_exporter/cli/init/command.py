@@ -26,7 +26,8 @@ _HELP = """Write ACL policies and files for Prometheus, Alertmanager and Grafana
 Pass the settings with which you will start the exporter. This command needs no token and sends none. It also works
 if Nomad cannot be reached, and then says what it has assumed.
 
-The files contain no secret. A file that already exists is kept, unless you pass --force."""
+The files contain no secret. A file that already exists is kept, unless you pass --update or --force.
+After an upgrade of the exporter, run this command again with the same settings and --update."""
 
 _EXPORTER_FLAGS = f"{__name__}.exporter_flags"
 """The key under which click's ``Context.meta`` holds the exporter's flags, as the user typed them."""
@@ -36,6 +37,13 @@ def command() -> click.Command:
     """Return the command, with an option for every setting of the exporter."""
     own_parameters = [
         click.Argument(["directory"], type=Value(parsers.path, "DIR"), metavar="DIR"),
+        click.Option(
+            ["--alerts-file"],
+            type=Value(parsers.path, "FILE"),
+            metavar="FILE",
+            help="YAML file with your changes to the alerts, such as alerts to switch off.",
+        ),
+        click.Option(["--update"], is_flag=True, help="Replace the rules, the dashboards and Alertmanager's template."),
         click.Option(["--force"], is_flag=True, help="Replace existing files, including your changes to them."),
         click.Option(
             [ADDRESS_FLAG],
@@ -79,9 +87,17 @@ def _exporter_flags(texts: Mapping[str, Any]) -> Iterator[str]:
             yield mask_password(value) if option.metavar == "URL" else value
 
 
-def _init(context: click.Context, directory: Path, force: bool, exporter_address: str | None, **_: Any) -> int:
+def _init(
+    context: click.Context,
+    directory: Path,
+    alerts_file: Path | None,
+    update: bool,
+    force: bool,
+    exporter_address: str | None,
+    **_: Any,
+) -> int:
     """Write the files, print the next commands, and return the exit code."""
-    from nomad_exporter.cli.init.files import build_files
+    from nomad_exporter.cli.init.files import build_files, read_rule_changes, select_updated
     from nomad_exporter.cli.init.next_steps import format_next_steps
     from nomad_exporter.cli.init.settings import check_paths, load_without_token
     from nomad_exporter.cli.init.survey import survey_clusters
@@ -96,9 +112,15 @@ def _init(context: click.Context, directory: Path, force: bool, exporter_address
         endpoint = find_endpoint(config.server, exporter_address)
     except ConfigError as error:
         raise locate(error, raw, file) from None
+    changes = read_rule_changes(alerts_file)
     clusters = survey_clusters(config)
-    files = build_files(directory, endpoint, clusters)
-    outcomes = write_files(directory, files, can_replace=force)
+    files = build_files(directory, endpoint, clusters, changes)
+    replaceable: list[Path] = []
+    if force:
+        replaceable = list(files)
+    elif update:
+        replaceable = select_updated(files)
+    outcomes = write_files(directory, files, replaceable=replaceable)
 
     click.echo(format_outcomes(directory, outcomes))
     is_listed_in_file = bool(file.agents or file.seeds)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from importlib import resources
 from importlib.resources.abc import Traversable
 from pathlib import Path
 
+from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
-from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source
+from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
+from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.survey import Cluster
 
@@ -21,21 +23,52 @@ ALERTMANAGER_CONFIG = Path("alertmanager/alertmanager.yml")
 DASHBOARDS = Path("grafana/dashboards")
 PROVISIONING = Path("grafana/provisioning")
 
+_RULE_FILES = "prometheus/*.rules.yml"
+_DASHBOARD_FILES = f"{DASHBOARDS}/*.json"
+
+_UPDATED_FILES = (_RULE_FILES, _DASHBOARD_FILES, "alertmanager/*.tmpl")
+"""The patterns of the files that users need not edit, and that ``--update`` therefore replaces."""
+
 _EXPORTER_IN_LINKS = '{{ . | first | label "instance" }}'
 """The template with which the rules put the exporter's address into the link to a runbook."""
 
 
-def build_files(directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster]) -> dict[Path, str]:
+def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
+    """Return the changes that the user's file makes to the rules of this release. Raises DocumentError."""
+    if alerts_file is None:
+        return RuleChanges()
+    rule_files = [text for path, text in _read_setup_files().items() if path.match(_RULE_FILES)]
+    return read_changes(alerts_file, list_severities(rule_files))
+
+
+def build_files(
+    directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], changes: RuleChanges
+) -> dict[Path, str]:
     """Return the text of each file, sorted by its path relative to ``directory``."""
-    files = dict(_read_tree(resources.files("nomad_exporter") / "setup_files", Path()))
-    rule_files = sorted(path for path in files if path.name.endswith(".rules.yml"))
+    files = _read_setup_files()
+    rule_files = _select(files, _RULE_FILES)
     for path in rule_files:
-        files[path] = _link_runbooks(files[path], endpoint)
+        files[path] = change_rules(_link_runbooks(files[path], endpoint), changes)
+    for path in _select(files, _DASHBOARD_FILES):
+        files[path] = link_dashboard(files[path], endpoint, changes.runbooks)
     rule_names = [path.name for path in rule_files]
     files[PROMETHEUS_CONFIG] = format_prometheus_config(endpoint, plan_scrape_jobs(clusters), rule_names)
     files[PROVISIONING / "dashboards/nomad-exporter.yml"] = format_dashboard_provider(directory / DASHBOARDS)
     files[PROVISIONING / "datasources/nomad-exporter.yml"] = format_data_source()
     return dict(sorted(files.items()))
+
+
+def select_updated(paths: Iterable[Path]) -> list[Path]:
+    """Return the paths of the files that ``--update`` replaces."""
+    return _select(paths, *_UPDATED_FILES)
+
+
+def _select(paths: Iterable[Path], *patterns: str) -> list[Path]:
+    return sorted(path for path in paths if any(map(path.match, patterns)))
+
+
+def _read_setup_files() -> dict[Path, str]:
+    return dict(_read_tree(resources.files("nomad_exporter") / "setup_files", Path()))
 
 
 def _read_tree(tree: Traversable, prefix: Path) -> Iterator[tuple[Path, str]]:

@@ -1,11 +1,42 @@
-"""The provisioning files of Grafana."""
+"""The provisioning files of Grafana, and the links of its dashboards to the runbooks."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
+from typing import Any
 
+from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.prometheus import SCRAPE_INTERVAL
 from nomad_exporter.cli.init.yaml_text import format_yaml
+
+_RUNBOOKS_VARIABLE = "runbooks"
+
+_EXPORTER_IN_LINKS = "http://$1/"
+"""How the query of that variable begins a link. ``$1`` is the address at which Prometheus scrapes an exporter."""
+
+
+def link_dashboard(text: str, endpoint: Endpoint, runbooks: str) -> str:
+    """Return a dashboard whose links lead to the address ``runbooks``, or to the exporter if that address is empty."""
+    dashboard = json.loads(text)
+    variables = dashboard["templating"]["list"]
+    for index, variable in enumerate(variables):
+        if variable["name"] == _RUNBOOKS_VARIABLE:
+            variables[index] = _link_variable(variable, endpoint, runbooks)
+    return json.dumps(dashboard, indent=1, ensure_ascii=False) + "\n"
+
+
+def _link_variable(variable: dict[str, Any], endpoint: Endpoint, runbooks: str) -> dict[str, Any]:
+    if not runbooks:
+        link = f"{endpoint.scheme}://$1{endpoint.route_prefix}/"
+        return {**variable, "query": variable["query"].replace(_EXPORTER_IN_LINKS, link)}
+    return {
+        "type": "textbox",
+        "name": variable["name"],
+        "label": variable["label"],
+        "query": runbooks,
+        "current": {"text": runbooks, "value": runbooks},
+    }
 
 
 def format_dashboard_provider(dashboards: Path) -> str:

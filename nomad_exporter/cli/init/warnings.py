@@ -7,7 +7,7 @@ from pathlib import Path
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.init.endpoint import Endpoint
-from nomad_exporter.cli.init.files import PROMETHEUS_CONFIG
+from nomad_exporter.cli.init.files import PROMETHEUS_CONFIG, select_updated
 from nomad_exporter.cli.init.prometheus import PASSWORD_FILE
 from nomad_exporter.cli.init.scrape_jobs import may_have_tls, seeds_by_region
 from nomad_exporter.cli.init.survey import Cluster
@@ -22,12 +22,27 @@ def list_warnings(endpoint: Endpoint, clusters: Sequence[Cluster], outcomes: Map
         yield from _about_regions(cluster)
     yield from _about_ca_directories(clusters)
     yield from _about_endpoint(endpoint)
-    kept = [str(path) for path, outcome in outcomes.items() if outcome is Outcome.KEPT]
-    if kept:
+    yield from _about_kept_files(outcomes)
+
+
+def _about_kept_files(outcomes: Mapping[Path, Outcome]) -> Iterator[str]:
+    kept = [path for path, outcome in outcomes.items() if outcome is Outcome.KEPT]
+    outdated = select_updated(kept)
+    if outdated:
         yield (
-            f"These files differ from what init would write, and were kept: {format_list(kept)}. "
+            f"These files do not match this release and these settings, and were kept: {_format_paths(outdated)}. "
+            "To replace them, add --update. If you have edited the rules, first move your changes into --alerts-file."
+        )
+    others = [path for path in kept if path not in outdated]
+    if others:
+        yield (
+            f"These files differ from what init would write, and were kept: {_format_paths(others)}. "
             "To renew a file, delete it and run init again. To replace them all, add --force."
         )
+
+
+def _format_paths(paths: Sequence[Path]) -> str:
+    return format_list([str(path) for path in paths])
 
 
 def _about_failures(cluster: Cluster) -> Iterator[str]:

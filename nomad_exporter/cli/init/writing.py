@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from enum import StrEnum
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -23,13 +23,16 @@ class Outcome(StrEnum):
     REPLACED = "replaced"
 
 
-def write_files(directory: Path, files: Mapping[Path, str], *, can_replace: bool) -> dict[Path, Outcome]:
-    """Write ``files`` below ``directory``. Raises ClickException for the first file that cannot be written."""
+def write_files(directory: Path, files: Mapping[Path, str], *, replaceable: Collection[Path]) -> dict[Path, Outcome]:
+    """Write ``files`` below ``directory``, but keep each existing file that is not ``replaceable``.
+
+    Raises ClickException for the first file that cannot be written.
+    """
     outcomes = {}
     for name, text in files.items():
         path = directory / name
         try:
-            outcomes[name] = _write(path, text.encode(), can_replace=can_replace)
+            outcomes[name] = _write(path, text.encode(), can_replace=name in replaceable)
         except OSError as error:
             raise click.ClickException(f"cannot write {path}: {error.strerror}") from None
     return outcomes

@@ -24,7 +24,14 @@ def _represent_list(dumper: _Dumper, items: list[object]) -> yaml.Node:
     return dumper.represent_sequence("tag:yaml.org,2002:seq", items, flow_style=has_only_texts)
 
 
+def _represent_text(dumper: _Dumper, text: str) -> yaml.Node:
+    """Write a text of several lines as a block."""
+    style = "|" if "\n" in text else None
+    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
+
+
 _Dumper.add_representer(list, _represent_list)
+_Dumper.add_representer(str, _represent_text)
 
 
 def format_yaml(value: object, comment: str = "") -> str:

@@ -15,6 +15,7 @@ import pytest
 import trustme
 import yaml
 
+from nomad_exporter.base import durations
 from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import ERRORS
 from nomad_exporter.nomad.agent import Credentials
@@ -22,6 +23,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from tests.support.sentences import NOT_ASKED
 from tests.support.web_files import HASH, write_credentials
+from tools.dashboards.generate import files as dashboard_files
+from tools.rules import FILES
 
 TOKEN = "5ec2e700-0000-4000-8000-000000000000"
 TLS_SEED = ("--nomad.discover", "--nomad.address=https://10.0.0.1:4646")
@@ -64,6 +67,11 @@ def replies(*regions, agent_self=WITH_ACLS):
 def config_file(**document):
     Path("exporter.yml").write_text(json.dumps(document))
     return "--config.file=exporter.yml"
+
+
+def alerts_file(**document):
+    Path("alerts.yml").write_text(json.dumps(document))
+    return "--alerts-file=alerts.yml"
 
 
 def scrape_jobs():
@@ -241,6 +249,47 @@ def test_protected_exporter_keeps_its_password_from_the_agents(init):
     assert "add tls_config" in output.err
     links = re.findall(r"runbook_url: '(.*)#", "".join(written().values()))
     assert {re.sub(r"\{\{.*?\}\}", "", link) for link in links} == {"https:///x/runbooks"}
+    assert set(re.findall(r"[\w:/]*\$1[\w/]*/runbooks", "".join(written().values()))) == {"https://$1/x/runbooks"}
+
+
+def test_intervals_allow_the_documented_delays_of_alerts(init):
+    init()
+
+    config = yaml.safe_load(Path("setup/prometheus/prometheus.yml").read_text())
+    assert all(durations.seconds(config["global"][key]) <= 30 for key in ("scrape_interval", "evaluation_interval"))
+
+
+# Rules and dashboards.
+
+
+def test_rules_and_dashboards_are_those_of_the_project(init):
+    init()
+
+    texts = {path.name: text for path, text in written().items()}
+    assert [path.name for path in (*FILES, *dashboard_files()) if texts[path.name] != path.read_text()] == []
+
+
+def test_dashboards_link_to_the_runbooks_of_the_user(init):
+    address = 'https://wiki.example.org/"$1"?a=\\'
+
+    init(alerts_file(runbooks=address))
+
+    boards = [json.loads(text) for path, text in written().items() if path.suffix == ".json"]
+    variables = [each for board in boards for each in board["templating"]["list"] if each["name"] == "runbooks"]
+    assert {(each["type"], each["query"], each["current"]["value"]) for each in variables} == {
+        ("textbox", address, address)
+    }
+
+
+@pytest.mark.parametrize("changes", [{}, {"runbooks": "http://[::1]/a", "ephemeralNodes": {"classes": ["[[a]]"]}}])
+def test_files_of_prometheus_and_alertmanager_fit_into_a_template_of_nomad(init, changes):
+    # The first two are the delimiters that docs/prometheus.md recommends. HCL reads the others in a heredoc.
+    syntax = ("[[", "]]", "${", "%{")
+
+    init(*TLS_SEED, "--exporter-address=[::1]:1", alerts_file(**changes))
+
+    texts = {path.name: text for path, text in written().items() if path.parent.name in ("prometheus", "alertmanager")}
+    assert [(name, mark) for name, text in texts.items() for mark in syntax if mark in text] == []
 
 
 # Secrets and wrong settings.
@@ -272,6 +321,7 @@ def test_no_token_is_sent(init, nomad, monkeypatch):
         (f"--nomad.token-file={TOKEN}", "--nomad.token-file must be the path of a file"),
         (f"--nomad.ca-file={TOKEN}", "No such file"),
         ("--exporter-address=http://a:1", "--exporter-address must be a host and a port"),
+        ("--alerts-file=missing.yml", "--alerts-file missing.yml: No such file"),
         ("--web.listen-address=unix:a", "--exporter-address is required"),
         ("--web.systemd-socket", "--exporter-address is required"),
     ],
@@ -301,6 +351,21 @@ def test_second_run_keeps_changes_and_creates_what_is_missing(init):
         "created   setup/nomad/policy.hcl",
     ]
     assert "were kept: alertmanager/alertmanager.yml." in output.err
+
+
+def test_update_replaces_only_rules_and_dashboards(init):
+    changes = alerts_file(alerts={"NomadVersionSkew": {"enabled": False}})
+    outdated = [Path("setup/grafana/dashboards/nomad-fleet.json"), Path("setup/prometheus/nomad.rules.yml")]
+    edited = [ALERTMANAGER, Path("setup/prometheus/prometheus.yml"), Path("setup/nomad/policy.hcl")]
+    init(changes)
+    expected = written() | dict.fromkeys(edited, "old")
+    for path in (*outdated, *edited):
+        path.write_text("old")
+
+    assert "nomad.rules.yml. To replace them, add --update." in init(changes).err
+    assert "add --update" not in init(changes, "--update").err
+    assert written() == expected
+    assert "alert: NomadVersionSkew" not in outdated[1].read_text()
 
 
 def test_force_replaces_a_file_and_keeps_its_mode(init):

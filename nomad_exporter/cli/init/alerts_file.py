@@ -1,0 +1,189 @@
+"""The file of ``--alerts-file``: the user's changes to the alerts.
+
+::
+
+    runbooks: https://wiki.example.org/nomad
+    ephemeralNodes: {pools: [spot], classes: [preemptible]}
+    alerts:
+      NomadVersionSkew: {enabled: false}
+      NomadExporterDown: {labels: {team: platform}, critical: {for: 5m}}
+
+The keys and their meaning are those below ``prometheusRule`` in the values of the Helm chart.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
+from itertools import combinations
+from pathlib import Path
+
+from nomad_exporter.cli.init.rules import AlertChange, RuleChanges
+from nomad_exporter.config import parsers, yaml
+from nomad_exporter.config.errors import DocumentError, UnreadableFile
+from nomad_exporter.config.quoting import mask_unless_word, suggest
+from nomad_exporter.config.yaml import Node
+
+Entries = Mapping[str, Node]
+
+Severities = Mapping[str, Collection[str]]
+"""The severities of the rules of each alert, by the name of the alert."""
+
+KEYS = ("runbooks", "ephemeralNodes", "alerts")
+EPHEMERAL_KEYS = ("pools", "classes")
+ALERT_KEYS = ("enabled", "for", "severity", "labels", "runbooks")
+
+RESERVED_LABELS = ("alert_source", "nomad_fault")
+"""The labels by which ``alertmanager.yml`` finds our alerts, and tells causes from effects."""
+
+_DURATION = re.compile(r"(\d{1,2}y)?(\d{1,3}w)?(\d{1,4}d)?(\d{1,5}h)?(\d{1,7}m)?(\d{1,8}s)?(\d{1,9}ms)?", re.ASCII)
+"""A duration of Prometheus. The limits on the digits keep it below Prometheus' maximum of 292 years."""
+
+_LABEL_NAME = re.compile(r"(?!__)[A-Za-z_][A-Za-z0-9_]*")
+_POOL_NAME = re.compile(r"[A-Za-z0-9_-]+")
+_URL = re.compile(r"https?://(?P<authority>[^/?#\s]+)\S*")
+
+
+def read_changes(file: Path, severities: Severities) -> RuleChanges:
+    """Return the changes in ``file`` to the alerts that ``severities`` names. Raises DocumentError."""
+    try:
+        document = yaml.read(file)
+    except UnreadableFile as error:
+        raise DocumentError(f"--alerts-file {error}") from None
+    top = _entries(document, KEYS)
+    ephemeral = _entries(top.get("ephemeralNodes"), EPHEMERAL_KEYS)
+    return RuleChanges(
+        runbooks=_read_runbooks(top.get("runbooks")),
+        ephemeral_pools=_read_names(ephemeral.get("pools"), _parse_pool),
+        ephemeral_classes=_read_names(ephemeral.get("classes"), _parse_name),
+        alerts=_read_alerts(top.get("alerts"), severities),
+    )
+
+
+def _entries(mapping: Node | None, known: Collection[str] | None = None) -> Entries:
+    """Return the entries of a mapping that may be missing or empty."""
+    if mapping is None or mapping.is_empty:
+        return {}
+    return mapping.entries(known)
+
+
+def _read_names(names: Node | None, parse: Callable[[str], str]) -> Sequence[str]:
+    if names is None or names.is_empty:
+        return ()
+    return tuple(item.parse(parse) for item in names.items())
+
+
+def _read_alerts(section: Node | None, severities: Severities) -> Mapping[tuple[str, str], AlertChange]:
+    if section is None:
+        return {}
+    _reject_unknown_alerts(section, severities)
+    changes = {}
+    for alert, node in _entries(section, severities).items():
+        for severity, change in _read_alert(node, severities[alert]).items():
+            changes[alert, severity] = change
+    return changes
+
+
+def _read_alert(node: Node, severities: Collection[str]) -> Mapping[str, AlertChange]:
+    """Return the change of each rule of an alert, by its original severity."""
+    entries = _entries(node, (*ALERT_KEYS, *severities))
+    of_all_rules = _override(AlertChange(), entries)
+    changes = {each: _override(of_all_rules, _entries(entries.get(each), ALERT_KEYS)) for each in severities}
+    labels = [{"severity": severity, **change.labels} for severity, change in changes.items() if change.is_enabled]
+    if any(first == second for first, second in combinations(labels, 2)):
+        node.fail(
+            f"its rules ({', '.join(severities)}) must differ in a label, or promtool reports a duplicate rule; "
+            "below one of these severities, add a label or set enabled: false"
+        )
+    return changes
+
+
+def _reject_unknown_alerts(section: Node, known: Collection[str]) -> None:
+    """Raise DocumentError for an unknown alert. The usual error for an unknown key would list all alerts."""
+    for name, node in _entries(section).items():
+        if name in known:
+            continue
+        shown_name = name if name.isalpha() else mask_unless_word(name)
+        # Every name begins with "Nomad", which would make all names look similar.
+        similar = suggest(_stem(name), {_stem(alert): alert for alert in known})
+        hint = f"did you mean {similar}?" if similar else "the exporter lists all alerts at /runbooks"
+        replace(node, key=section.key).fail(f"unknown alert {shown_name} ({hint})")
+
+
+def _stem(alert: str) -> str:
+    return alert.lower().removeprefix("nomad")
+
+
+def _override(change: AlertChange, entries: Entries) -> AlertChange:
+    """Return ``change`` with the values of those ``ALERT_KEYS`` that are among the ``entries``."""
+    labels = {**change.labels, **_read_labels(entries.get("labels"))}
+    if "severity" in entries:
+        labels["severity"] = entries["severity"].parse(_parse_label_value)
+    if "enabled" in entries:
+        change = replace(change, is_enabled=entries["enabled"].parse(_parse_boolean))
+    if "for" in entries:
+        change = replace(change, wait=entries["for"].parse(_parse_duration))
+    runbooks = _read_runbooks(entries.get("runbooks")) or change.runbooks
+    return replace(change, labels=labels, runbooks=runbooks)
+
+
+def _read_labels(labels: Node | None) -> Mapping[str, str]:
+    entries = _entries(labels)
+    for name, node in entries.items():
+        if not _LABEL_NAME.fullmatch(name):
+            node.fail("the name of a label must have only letters, digits and _, and not begin with a digit or __")
+        if name in RESERVED_LABELS:
+            node.fail("must not be set, because the routes and inhibit rules of Alertmanager depend on this label")
+    return {name: node.parse(_parse_label_value) for name, node in entries.items()}
+
+
+def _read_runbooks(node: Node | None) -> str:
+    if node is None or node.is_empty:
+        return ""
+    return node.parse(_parse_runbooks)
+
+
+def _parse_runbooks(text: str) -> str:
+    url = _URL.fullmatch(text)
+    if not url or not text.isprintable():
+        raise ValueError("must be a URL such as https://wiki.example.org/nomad")
+    if "@" in url["authority"]:
+        raise ValueError("must not contain a user or a password, because every notification shows the URL")
+    if "#" in text:
+        raise ValueError("must end before the #, because the name of the alert follows there")
+    _reject_template(text)
+    return text
+
+
+def _parse_boolean(text: str) -> bool:
+    # Helm accepts False and FALSE, too.
+    return parsers.boolean(text.lower())
+
+
+def _parse_duration(text: str) -> str:
+    if not text or not _DURATION.fullmatch(text):
+        raise ValueError("must be a duration such as 0s, 5m or 1h30m")
+    return text
+
+
+def _parse_pool(text: str) -> str:
+    if not _POOL_NAME.fullmatch(text):
+        raise ValueError("must be the whole name of one node pool, such as spot, and not a pattern")
+    return text
+
+
+def _parse_name(text: str) -> str:
+    if not text:
+        raise ValueError("must not be empty")
+    return parsers.name(text)
+
+
+def _parse_label_value(text: str) -> str:
+    _reject_template(text)
+    return _parse_name(text)
+
+
+def _reject_template(text: str) -> None:
+    if "{{" in text:
+        raise ValueError("must not contain {{, which Prometheus would read as the start of a template")

@@ -1,0 +1,102 @@
+"""The rule files with the user's changes. ``_rules.tpl`` of the Helm chart makes the same changes."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from nomad_exporter.cli.init.yaml_edit import Removed, edit_yaml, parse_yaml
+
+Rule = Mapping[str, Any]
+"""A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
+
+_EPHEMERAL_RECORD = "nomad:node_ephemeral:info"
+
+_REGEX_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
+"""Matches the characters that Go's ``regexp.QuoteMeta`` escapes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AlertChange:
+    """A change of an alerting rule. A field that has its default changes nothing."""
+
+    is_enabled: bool = True
+    wait: str = ""
+    """The new ``for``."""
+    labels: Mapping[str, str] = field(default_factory=dict)
+    """The labels to add or to replace, including ``severity``."""
+    runbooks: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RuleChanges:
+    """All changes to the rules. A field that has its default changes nothing."""
+
+    runbooks: str = ""
+    ephemeral_pools: Sequence[str] = ()
+    ephemeral_classes: Sequence[str] = ()
+    alerts: Mapping[tuple[str, str], AlertChange] = field(default_factory=dict)
+    """The change of each rule, by its alert and its original severity."""
+
+
+def list_severities(rule_files: Iterable[str]) -> Mapping[str, Sequence[str]]:
+    """Return the severities of each alert in the texts of the rule files."""
+    groups = [group for text in rule_files for group in parse_yaml(text)["groups"]]
+    severities = defaultdict(list)
+    for group in groups:
+        for rule in group["rules"]:
+            if "alert" in rule:
+                severities[rule["alert"]].append(rule["labels"]["severity"])
+    return dict(severities)
+
+
+def change_rules(text: str, changes: RuleChanges) -> str:
+    """Return the text of a rule file with the ``changes``, and with its comments."""
+    if changes == RuleChanges():
+        return text
+    document = parse_yaml(text)
+    for group in document["groups"]:
+        group["rules"] = [_change_rule(rule, changes) for rule in group["rules"]]
+    return edit_yaml(text, document)
+
+
+def _change_rule(rule: Rule, changes: RuleChanges) -> Rule | Removed:
+    if "alert" in rule:
+        return _change_alert(rule, changes)
+    if rule["record"] != _EPHEMERAL_RECORD:
+        return rule
+    expression = _select_names(rule["expr"], "node_pool", "EPHEMERAL_POOLS", changes.ephemeral_pools)
+    expression = _select_names(expression, "node_class", "EPHEMERAL_CLASSES", changes.ephemeral_classes)
+    return {**rule, "expr": expression}
+
+
+def _select_names(expression: str, label: str, placeholder: str, names: Sequence[str]) -> str:
+    """Return the expression with a matcher for exactly the ``names``, instead of the matcher for the placeholder."""
+    # An empty regular expression would select every node without the label.
+    if not names:
+        return expression
+    pattern = "|".join(_REGEX_SYNTAX.sub(r"\\\g<0>", name) for name in names)
+    # PromQL understands all escapes that JSON writes for a printable text.
+    quoted_pattern = json.dumps(pattern, ensure_ascii=False)
+    return expression.replace(f'{label}=~"{placeholder}"', f"{label}=~{quoted_pattern}")
+
+
+def _change_alert(rule: Rule, changes: RuleChanges) -> Rule | Removed:
+    alert = rule["alert"]
+    severity = rule["labels"]["severity"]
+    change = changes.alerts.get((alert, severity), AlertChange())
+    if not change.is_enabled:
+        return Removed(f"{alert} ({severity}) is switched off by --alerts-file.")
+    # The labels and annotations are copied, because rules may share them through an alias.
+    changed = {**rule, "labels": {**rule["labels"], **change.labels}}
+    if change.wait:
+        changed["for"] = change.wait
+    runbooks = change.runbooks or changes.runbooks
+    if runbooks:
+        # Sites that publish Markdown write the anchors of headings in lower case.
+        changed["annotations"] = {**rule["annotations"], "runbook_url": f"{runbooks}#{alert.lower()}"}
+    return changed

@@ -1,0 +1,100 @@
+"""The file of ``init --alerts-file``. tests/system/test_helm_chart.py compares its effect with that of the chart."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.cli.init.alerts_file import read_changes
+from nomad_exporter.cli.init.rules import AlertChange, RuleChanges, change_rules, list_severities
+from nomad_exporter.config.errors import DocumentError
+from tools.rules import FILES
+
+ROOT = Path(__file__).parents[3]
+
+SEVERITIES = {"NomadJobDown": ["critical", "warning"], "NomadExporterCertificateExpiring": ["warning"]}
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read_text(text, severities=SEVERITIES):
+        (tmp_path / "alerts.yml").write_text(text)
+        return read_changes(tmp_path / "alerts.yml", severities)
+
+    return read_text
+
+
+@pytest.mark.parametrize("text", ["", 'runbooks: ""\nephemeralNodes: {pools: [], classes: }\nalerts:\n#  a: b\n'])
+def test_empty_values_change_nothing(read, text):
+    assert read(text) == RuleChanges()
+
+
+def test_keys_below_a_severity_override_those_of_the_alert(read):
+    changes = read("""
+        alerts:
+          NomadJobDown:
+            enabled: False
+            for: 5m
+            labels: {team: a, zone: 007}
+            critical: {enabled: true, severity: page, labels: {team: no}, runbooks: "https://a/b"}
+    """)
+
+    assert changes.alerts == {
+        ("NomadJobDown", "warning"): AlertChange(is_enabled=False, wait="5m", labels={"team": "a", "zone": "007"}),
+        ("NomadJobDown", "critical"): AlertChange(
+            wait="5m", labels={"team": "no", "zone": "007", "severity": "page"}, runbooks="https://a/b"
+        ),
+    }
+
+
+def of_alert(text):
+    return f"alerts: {{NomadJobDown: {{{text}}}}}"
+
+
+WRONG = {
+    "prometheusRule: {}": "prometheusRule: unknown key; known: alerts, ephemeralNodes, runbooks",
+    "alerts: [NomadJobDown]": "alerts: must be a mapping",
+    "alerts: {NomadJobDown: false}": "alerts.NomadJobDown: must be a mapping",
+    "alerts: {JobsDown: {}}": "alerts: unknown alert JobsDown (did you mean NomadJobDown?)",
+    "alerts: {NomadSomethingElseAltogether: {}}": "unknown alert NomadSomethingElseAltogether (the exporter lists all",
+    "alerts: {NomadExporterCertificateExpiring: {info: {}}}": "NomadExporterCertificateExpiring.info: unknown key",
+    of_alert("critical: {enable: false}"): "critical.enable: unknown key (did you mean enabled?)",
+    of_alert("enabled: "): "enabled: must be one of true, false",
+    of_alert("for: 5"): "for: must be a duration such as 0s, 5m or 1h30m (got '5')",
+    of_alert("for: 30s1m"): "for: must be a duration",
+    of_alert("for: 300y"): "for: must be a duration",
+    of_alert("severity: warning"): "NomadJobDown: its rules (critical, warning) must differ in a label",
+    of_alert("labels: {alert_source: mine}"): "labels.alert_source: must not be set",
+    of_alert("warning: {labels: {nomad_fault: job}}"): "warning.labels.nomad_fault: must not be set",
+    of_alert("labels: {my-team: a}"): "labels.my-team: the name of a label must have only letters",
+    of_alert("labels: {team: }"): "labels.team: must not be empty",
+    of_alert("labels: {team: '{{ a'}"): "labels.team: must not contain {{",
+    "ephemeralNodes:\n  pools: spot, batch": "ephemeralNodes.pools: must be a list",
+    "ephemeralNodes: {pools: [batch-.*]}": "pools[0]: must be the whole name of one node pool",
+    "ephemeralNodes: {classes: ['']}": "classes[0]: must not be empty",
+    "runbooks: wiki.example.org": "runbooks: must be a URL",
+    "runbooks: https://a/b#c": "runbooks: must end before the #",
+    "runbooks: https://a/{{b": "runbooks: must not contain {{",
+    "runbooks: https://me:secret@a/b": "must not contain a user or a password, because every notification shows the URL"
+    " (got 'https://********@a/b')",
+}
+
+
+@pytest.mark.parametrize(("text", "message"), WRONG.items())
+def test_wrong_file_is_refused_with_its_cause(read, text, message):
+    with pytest.raises(DocumentError, match=rf"alerts\.yml:\d+: .*{re.escape(message)}"):
+        read(text)
+
+
+def test_example_of_the_manual_keeps_the_comments_of_the_rules(read):
+    example = re.search(r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/init.md").read_text(), re.DOTALL)
+    texts = [file.read_text() for file in FILES]
+    changes = read(example[1], list_severities(texts))
+
+    changed = "".join(change_rules(text, changes) for text in texts)
+
+    comments = re.findall(r"^ *# .*", "".join(texts), re.MULTILINE)
+    assert [comment for comment in comments if comment not in changed] == []
+    assert "# NomadVersionSkew (info) is switched off" in changed
