@@ -66,8 +66,8 @@ prometheusRule:
   enabled: false
   # Labels by which the operator selects the PrometheusRule.
   labels: {}
-  # URL of the runbooks that the alerts link to, such as `https://wiki.example.org/nomad`.
-  # If it is empty, the alerts keep the links from the rule files.
+  # URL of the runbooks that the alerts and the dashboards link to, such as `https://wiki.example.org/nomad`.
+  # If it is empty, they link to `/runbooks` of an exporter.
   runbooks: ""
   ephemeralNodes:
     # Names of the node pools whose machines are [expected to vanish](#spot-and-autoscaled-clients), such as `[spot]`.

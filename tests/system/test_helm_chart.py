@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.support.agents import refusing
 from tests.support.exporter import run
 from tests.support.helm import (
     CHART,
@@ -28,7 +29,7 @@ from tests.support.helm import (
     validate,
 )
 from tests.support.real_tools import require_tool
-from tools.rules import FILES
+from tools.rules import FILES, load_alerts
 
 pytestmark = pytest.mark.slow
 
@@ -297,7 +298,7 @@ def test_alerts_are_changed_by_name_and_severity() -> None:
     clients = [changed["NomadClientsNotReady", severity] for severity in ("critical", "warning")]
     assert [(rule["for"], rule["labels"]["team"]) for rule in clients] == [("1h", "b"), ("1h", "a")]
     lost = changed["NomadQuorumLost", "critical"]
-    assert lost["annotations"]["runbook_url"].lower() == "https://example.org/quorum#nomadquorumlost"
+    assert lost["annotations"]["runbook_url"] == "https://example.org/quorum#nomadquorumlost"
     others = {name for name, _ in project} - CHANGED_ALERTS.keys()
     assert all(changed[key] == rule for key, rule in project.items() if key[0] in others)
 
@@ -306,7 +307,7 @@ def test_runbooks_are_at_another_address() -> None:
     project, changed = alerts(rules()), alerts(rules(runbooks=WIKI))
 
     assert {rule["annotations"].pop("runbook_url") for rule in changed.values()} == {
-        f"{WIKI}#{rule['annotations'].pop('runbook_url').rpartition('#')[2]}" for rule in project.values()
+        f"{WIKI}#{rule['annotations'].pop('runbook_url').rpartition('#')[2].lower()}" for rule in project.values()
     }
     assert changed == project, "something else has changed"
 
@@ -374,6 +375,43 @@ def test_exactly_the_named_nodes_are_ephemeral(program: str, names: dict[str, li
     assert tested.returncode == 0, tested.stdout + tested.stderr
 
 
+ALERT_NAMES = sorted({alert["alert"] for alert in load_alerts()})
+
+ONE_LINE_TEXTS = [text for text in ODD_TEXTS if text.isprintable() and "{{" not in text]
+
+SETTINGS_OF_BOTH: dict[str, dict[str, Any]] = {
+    "some alerts": {"alerts": CHANGED_ALERTS},
+    "odd texts": {
+        "runbooks": WIKI,
+        "ephemeralNodes": {"pools": ["spot", "spot-2"], "classes": [*ONE_LINE_TEXTS, "[a]{1}^$*?"]},
+        "alerts": {"NomadAclOff": {"labels": {"a": "true", "b": "007", "c": "a: [b] # 'c'", "severity": "null"}}},
+    },
+    "every alert": {"alerts": {name: {"for": "1h30m", "labels": {"team": name}} for name in ALERT_NAMES}},
+    "every second alert": {"alerts": {name: {"enabled": False} for name in ALERT_NAMES[::2]}},
+    "no alert": {"alerts": {name: {"enabled": False} for name in ALERT_NAMES}},
+}
+"""Settings that are valid below ``prometheusRule``, and in the file of ``init --alerts-file``."""
+
+
+@pytest.mark.parametrize("settings", SETTINGS_OF_BOTH.values(), ids=SETTINGS_OF_BOTH)
+def test_init_writes_the_same_rules_and_dashboards(settings: dict[str, Any], tmp_path: Path) -> None:
+    found = render({**FLEET, "prometheusRule": {"enabled": True, **settings}, "dashboards": {"enabled": True}})
+    (tmp_path / "alerts.yml").write_text(json.dumps(settings))
+
+    with refusing() as nomad:
+        ended = run("init", str(tmp_path), f"--nomad.address={nomad}", f"--alerts-file={tmp_path}/alerts.yml")
+
+    assert ended.returncode == 0, ended.stderr
+    files = [tmp_path / "prometheus" / file.name for file in FILES]
+    groups = [group for file in files for group in yaml.safe_load(file.read_text())["groups"]]
+    assert groups == found["PrometheusRule"]["spec"]["groups"]
+    boards = {name: text for board in found["ConfigMapList"]["items"] for name, text in board["data"].items()}
+    for name, text in boards.items():
+        assert json.loads((tmp_path / "grafana/dashboards" / name).read_text()) == json.loads(text)
+    command = [require_tool("promtool"), "check", "rules", "--lint-fatal", *files]
+    subprocess.run(command, check=True, capture_output=True)
+
+
 def with_alerts(**changes: Any) -> dict[str, Any]:
     return {**FLEET, "prometheusRule": {"enabled": True, "alerts": changes}}
 
@@ -399,6 +437,11 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     ),
     "unknown key of a severity": (with_alerts(NomadExporterDown={"critical": {"until": "5m"}}), r"critical.*\buntil\b"),
     "wrong duration of an alert": (with_alerts(NomadAclOff={"for": "5 minutes"}), r"NomadAclOff.for.* match"),
+    "our own label": (with_alerts(NomadAclOff={"labels": {"alert_source": ""}}), r"NomadAclOff: .* alert_source must"),
+    "our own label of a severity": (
+        with_alerts(NomadExporterDown={"critical": {"labels": {"nomad_fault": "a"}}}),
+        r"NomadExporterDown: .* nomad_fault must",
+    ),
     "one pool without a list": (with_ephemeral(pools="spot"), r"ephemeralNodes.pools.*array"),
     "empty name of a class": (with_ephemeral(classes=[""]), r"ephemeralNodes.classes.0"),
     "unknown kind of ephemeral nodes": (with_ephemeral(datacenters=["a"]), r"ephemeralNodes.*datacenters"),

@@ -1,4 +1,7 @@
-{{/* The project's rules, with the changes of the values. They are never rendered: alerts have templates of their own. */}}
+{{/*
+The project's rules, with the changes of the values. They are never rendered: alerts have templates of their own.
+nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init`.
+*/}}
 {{- define "nomad-exporter.rules" -}}
 {{- $values := .Values.prometheusRule -}}
 {{- include "nomad-exporter.requireFiles" (list . "prometheusRule" "files/prometheus/*.rules.yml") -}}
@@ -27,13 +30,17 @@
           {{- $_ := set $rule "for" . }}
         {{- end }}
         {{- range $name, $value := $change.labels }}
+          {{- if has $name (list "alert_source" "nomad_fault") }}
+            {{- fail (printf "prometheusRule.alerts.%s: the label %s must not be set, because the routes and inhibit rules of Alertmanager depend on it" $rule.alert $name) }}
+          {{- end }}
           {{- $_ := set $rule.labels $name $value }}
         {{- end }}
         {{- with $change.severity }}
           {{- $_ := set $rule.labels "severity" . }}
         {{- end }}
         {{- with $change.runbooks }}
-          {{- $link := regexReplaceAllLiteral "(?s)^.*#" $rule.annotations.runbook_url (printf "%s#" .) }}
+          {{- /* Sites that publish Markdown write the anchors of headings in lower case. */}}
+          {{- $link := printf "%s#%s" . (lower $rule.alert) }}
           {{- $_ := set $rule.annotations "runbook_url" $link }}
         {{- end }}
       {{- end }}
@@ -88,4 +95,19 @@ Without names the placeholder stays, because an empty regular expression would s
     {{- end }}
   {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Make a dashboard link to the runbooks at an address; call with a list of the dashboard and the address. */}}
+{{- define "nomad-exporter.linkDashboard" -}}
+{{- $templating := (index . 0).templating }}
+{{- $address := index . 1 }}
+{{- $variables := list }}
+{{- range $variable := $templating.list }}
+  {{- if eq $variable.name "runbooks" }}
+    {{- $current := dict "text" $address "value" $address }}
+    {{- $variable = merge (dict "type" "textbox" "query" $address "current" $current) (pick $variable "name" "label") }}
+  {{- end }}
+  {{- $variables = append $variables $variable }}
+{{- end }}
+{{- $_ := set $templating "list" $variables }}
 {{- end }}

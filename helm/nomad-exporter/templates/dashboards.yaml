@@ -6,6 +6,10 @@ apiVersion: v1
 kind: ConfigMapList
 items:
   {{- range $path, $content := . }}
+  {{- $dashboard := $content | toString | fromJson }}
+  {{- with $.Values.prometheusRule.runbooks }}
+    {{- include "nomad-exporter.linkDashboard" (list $dashboard .) }}
+  {{- end }}
   - apiVersion: v1
     kind: ConfigMap
     metadata:
@@ -16,7 +20,7 @@ items:
       {{- end }}
     data:
       {{- /* Without white space: kubectl apply refuses objects above 256 KiB. */}}
-      {{ base $path }}: {{ $content | toString | fromJson | toRawJson | quote }}
+      {{ base $path }}: {{ $dashboard | toRawJson | quote }}
   {{- end }}
 {{- end }}
 {{- end -}}
