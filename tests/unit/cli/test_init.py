@@ -353,9 +353,10 @@ def test_second_run_keeps_changes_and_creates_what_is_missing(init):
     assert "were kept: alertmanager/alertmanager.yml." in output.err
 
 
-def test_update_replaces_only_rules_and_dashboards(init):
+def test_update_replaces_only_the_files_that_need_no_edits(init):
     changes = alerts_file(alerts={"NomadVersionSkew": {"enabled": False}})
-    outdated = [Path("setup/grafana/dashboards/nomad-fleet.json"), Path("setup/prometheus/nomad.rules.yml")]
+    rules = Path("setup/prometheus/nomad.rules.yml")
+    outdated = [rules, Path("setup/grafana/dashboards/nomad-fleet.json"), ALERTMANAGER.with_name("nomad-exporter.tmpl")]
     edited = [ALERTMANAGER, Path("setup/prometheus/prometheus.yml"), Path("setup/nomad/policy.hcl")]
     init(changes)
     expected = written() | dict.fromkeys(edited, "old")
@@ -365,7 +366,7 @@ def test_update_replaces_only_rules_and_dashboards(init):
     assert "nomad.rules.yml. To replace them, add --update." in init(changes).err
     assert "add --update" not in init(changes, "--update").err
     assert written() == expected
-    assert "alert: NomadVersionSkew" not in outdated[1].read_text()
+    assert "alert: NomadVersionSkew" not in rules.read_text()
 
 
 def test_force_replaces_a_file_and_keeps_its_mode(init):
