@@ -16,6 +16,9 @@ from nomad_exporter.cli.init.yaml_text import format_yaml
 
 _ALIAS_TAG = "alias"
 
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+"""The loader with libyaml's parser, which is several times as fast, unless PyYAML was built without libyaml."""
+
 
 @dataclass(frozen=True, slots=True)
 class Removed:
@@ -47,7 +50,7 @@ class _Composer(yaml.SafeLoader):
 
 def parse_yaml(text: str) -> Any:
     """Return the value of a YAML text."""
-    return yaml.safe_load(text)
+    return yaml.load(text, Loader=_LOADER)  # noqa: S506  # Both loaders are safe.
 
 
 def edit_yaml(text: str, new: Mapping[str, Any]) -> str:
