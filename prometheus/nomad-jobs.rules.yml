@@ -256,7 +256,7 @@ groups:
             nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
           )
         for: 0s
-        keep_firing_for: 5m
+        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter

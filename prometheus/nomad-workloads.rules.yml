@@ -210,13 +210,19 @@ groups:
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
+      # This alert ends when the exporter's problem of the job ends. It would otherwise outlast the alert about that
+      # problem, which inhibits it, and be sent after the repair.
       - alert: NomadAllocationsFailing
         expr: |
           sum without (task_group) (nomad:job_failing:count)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad:job_problem:confirmed[1h])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
+          )
         for: 10m
-        keep_firing_for: 5m
+        keep_firing_for: 4m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -279,10 +285,15 @@ groups:
             which names their nodes.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsUnknown'
 
+      # Like NomadAllocationsFailing, this alert ends when the exporter's problem of the job ends.
       - alert: NomadTaskRestarting
         expr: |
           sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad:job_problem:confirmed[1h])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
+          )
         for: 2m
         labels:
           severity: warning

@@ -328,6 +328,7 @@ groups:
 
       # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
       # An election in a wide-area cluster takes up to half a minute.
+      # This alert and NomadQuorumLost must outlast the alerts that they inhibit, which would be sent after the repair.
       - alert: NomadNoLeader
         expr: |
           nomad:cluster_has_leader:best == 0
@@ -339,7 +340,7 @@ groups:
             or nomad:cluster_failure_tolerance:best < 0
           )
         for: 2m
-        keep_firing_for: 3m
+        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -674,7 +675,7 @@ groups:
     interval: 15s
     rules:
       # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
-      # `init` and the Helm chart replace the two placeholders by regular expressions, such as "spot|batch-.*".
+      # `init` and the Helm chart replace the placeholders by the names under `ephemeralNodes`.
       # Without a leader there is no list of nodes, and only the problems still have the pool and the class.
       - record: nomad:node_ephemeral:info
         expr: |
@@ -716,7 +717,7 @@ groups:
             or nomad:cluster_clients_not_ready:count offset 5m / nomad:cluster_clients:count offset 5m > 0.5
           )
         for: 0s
-        keep_firing_for: 4m
+        keep_firing_for: 3m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -751,8 +752,7 @@ groups:
           description: *what_clients_share
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
-      # This warning and the next must end before the critical NomadClientsNotReady, which inhibits them. Otherwise they
-      # would be sent for clients that are already back.
+      # This warning and the next must outlast the warning NomadClientsNotReady, which they inhibit.
       - alert: NomadNodeDown
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_problem:confirmed{kind="node_lost"})

@@ -93,6 +93,7 @@ OTHER_JOB_ALERTS = {
     "NomadPeriodicJobFailed",
     "NomadPeriodicJobOverdue",
     "NomadBatchJobFailed",
+    "NomadCriticalJobStopped",
     "NomadJobsUnread",
     "NomadJobsIncomplete",
 }

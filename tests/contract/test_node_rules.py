@@ -205,12 +205,12 @@ def restarted(name: str, *phases: tuple[float, Samples]) -> RuleTest:
 STORIES = [
     lost_until_replaced(),
     RuleTest(
-        "warnings end before the critical alert that inhibits them",
+        "warning about several clients ends before the warnings that inhibit it",
         over_time(
-            (15, EXPORTER.sees(Client("w"), LOST, Client("c2", "disconnected"))),
-            (10, EXPORTER.sees(Client("w"), Client("c1", "replaced"), Client("c2"), Client("new"))),
+            (15, EXPORTER.sees(*WORKING, LOST, Client("c2", "disconnected"))),
+            (10, EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))),
         ),
-        {14: {MOST_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 18: {MOST_CLIENTS: 1}, 19: {}},
+        {14: {SOME_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 17: {DOWN: 1, DISCONNECTED: 1}, 18: {}},
     ),
     always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
     RuleTest(

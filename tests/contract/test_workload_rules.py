@@ -123,6 +123,11 @@ def muted(job):
     return {f"nomad_job_muted{{{labels}}}": [(1, LONG)]}
 
 
+def confirmed_problem(job, until):
+    labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
+    return {f"nomad:job_problem:confirmed{{{labels}}}": [(1, until), *GONE]}
+
+
 def case(name, series, firing):
     return RuleTest(name, series, firing, WORKLOAD_RULES)
 
@@ -281,6 +286,11 @@ COURSES = [
     case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
     case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
     case("failed job that is stopped ends", CRASHED | stopped("crashes", 25), {24: FAILING, 31: {}}),
+    case(
+        "alerts end with the exporter's problem of their job",
+        CRASHED | LOOP | confirmed_problem("crashes", until=25) | confirmed_problem("web", until=25),
+        {24: FAILING | RESTARTING, 25: FAILING, **always({}, 29)},
+    ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
     case("repaired job ends", web(failed=steps(3), running=steps(0, 3, every=15)), {19: FAILING, 26: {}}),

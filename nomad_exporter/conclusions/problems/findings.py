@@ -13,7 +13,9 @@ from nomad_exporter.conclusions.problems.faults import Fault, fault_of
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem, ProblemKey
 from nomad_exporter.conclusions.problems.sightings import Sightings
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
+from nomad_exporter.reports.remedy import Remedy
 
 MAX_JOBS = 20
 """How many of the jobs that a problem affects its summary names. The others are only counted."""
@@ -35,6 +37,8 @@ class Finding(NamedTuple):
     summary: str
     """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
 
+    remedy: Remedy | None
+
 
 def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant) -> list[Finding]:
     """Return the findings among all current ``problems``, in the same order."""
@@ -48,7 +52,11 @@ def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant)
 
     return [
         Finding(
-            problem, fault_of(problem), _is_urgent(problem), _summarize(problem, affected_jobs.get(problem.key, ()))
+            problem,
+            fault=fault_of(problem),
+            is_urgent=_is_urgent(problem),
+            summary=_summarize(problem, affected_jobs.get(problem.key, ())),
+            remedy=_remedy(problem),
         )
         for problem in decided
         if problem.is_confirmed or not _is_routine(problem)
@@ -64,6 +72,14 @@ def _is_urgent(problem: Problem) -> bool:
     if problem.about.job is None:
         return problem.severity is Severity.CRITICAL
     return problem.about.job.is_critical and problem.kind not in (Kind.DEPLOYMENT_WAITS, Kind.JOB_UNREAD)
+
+
+def _remedy(problem: Problem) -> Remedy | None:
+    """Return the remedy of a problem, or that of its cause if a job cannot tell by itself what is wrong."""
+    judged = problem.about.job
+    if problem.cause and judged and judged.verdict.cause is Cause.UNKNOWN:
+        return problem.cause.remedy
+    return problem.remedy
 
 
 def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:

@@ -41,7 +41,7 @@ def _label_values(finding: Finding) -> tuple[str, ...]:
         job_key.namespace if job_key else "",
         job_key.id if job_key else "",
         truncate(finding.summary, MAX_TEXT_LENGTH),
-        truncate(str(problem.remedy or ""), MAX_TEXT_LENGTH),
+        truncate(str(finding.remedy or ""), MAX_TEXT_LENGTH),
     )
 
 
