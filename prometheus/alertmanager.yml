@@ -115,7 +115,7 @@ inhibit_rules:
   - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadQuorumLost|NomadNoLeader", nomad_cluster!=""]
     target_matchers:
       - alert_source="nomad-exporter"
-      - alertname=~"NomadClientsNotReady|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping"
+      - alertname=~"NomadClientsNotReady|NomadLeaderContactLost|NomadApplyLag|NomadGossipUnhealthy|NomadServerFailed|NomadServersNotConverging|NomadNoFailureTolerance|NomadVotersMissing|NomadLeaderFlapping|NomadRegionLost"
     equal: [cluster, job, nomad_cluster, nomad_region]
 
   # Without a working leader, jobs cannot be read, and nothing is scheduled.

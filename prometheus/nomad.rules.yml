@@ -813,12 +813,12 @@ groups:
           summary: >-
             The task driver {{ $labels.driver }} is unhealthy on {{ $value }}
             {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
-            Nomad places no allocation there that needs this driver.
-          description: >-
-            {{ with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q}))`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }}Among
+            {{- with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q}))`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }} Among
             them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ .Labels.agent }}{{ end }}. {{ end }}Repair what the driver depends on, such as
+            {{ .Labels.agent }}{{ end }}.{{ end }}
+          description: >-
+            Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
             the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
             First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
@@ -941,6 +941,7 @@ groups:
         labels:
           severity: warning
           alert_source: nomad-exporter
+          nomad_fault: servers
         annotations:
           summary: >-
             Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does

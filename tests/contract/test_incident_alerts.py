@@ -46,23 +46,23 @@ COURSES = {
     "quorum-lost": Course(10, 5, ("NomadAgentNotLive",)),
     "leader-killed": Course(23, 6),
     "follower-cut-off": Course(17, 6, ("NomadServerFailed",)),
-    "client-cut-off": Course(13, 4, ("NomadAllocationsLost",)),
+    "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
     "service-down": Course(3, 7),
-    "client-disconnected": Course(13, 5, ("NomadAllocationsLost",)),
+    "client-disconnected": Course(4, 5, ("NomadAllocationsLost",)),
     "client-unreachable": Course(13, 6),
-    "driver-unhealthy": Course(12, 5),
+    "driver-unhealthy": Course(5, 5),
     "token-revoked": Course(12, 2),
-    "region-lost": Course(7, 7, ("NomadNoLeader", "NomadClientsNotReady")),
-    "gossip-encryption-off": Course(7, 2, ("NomadLeaderContactLost",)),
+    "region-lost": Course(7, 7, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
+    "gossip-encryption-off": Course(3, 2, ("NomadLeaderContactLost",)),
     "unstable-network": Course(9, 40),
     "server-overloaded": Course(17, 5),
-    "disk-full": Course(8, 6),
-    "acl-off": Course(7, 2),
+    "disk-full": Course(3, 6),
+    "acl-off": Course(4, 2),
     "second-cluster": Course(7, 7),
-    "deployment-fails": Course(4, 7),
+    "deployment-fails": Course(3, 7),
     "job-does-not-fit": Course(17, 7),
-    "task-crashes": Course(12, 65, ("NomadDeploymentFailed",)),
-    "task-out-of-memory": Course(5, 70, ("NomadTaskRestarting",)),
+    "task-crashes": Course(12, 7, ("NomadDeploymentFailed",)),
+    "task-out-of-memory": Course(5, 70),
     "scheduler-paused": Course(2, 7),
     "telemetry-filtered": Course(20, 2),
 }
@@ -157,7 +157,8 @@ def test_slow_alert_is_pending_until_the_repair(tmp_path, name):
 
 
 NOTIFICATIONS: Mapping[str, tuple[str, str | None, str | None]] = {
-    "quorum-lost": ("NomadQuorumLost", None, None),
+    "leader-killed": ("NomadAgentNotLive", None, None),
+    "follower-cut-off": ("NomadLeaderContactLost", None, None),
     "service-down": ("NomadJobDown", "payments", "shop"),
     "deployment-fails": ("NomadDeploymentFailed", "api", "web"),
     "job-does-not-fit": ("NomadJobDown", "too-big", None),
@@ -183,6 +184,13 @@ def test_incident_is_one_notification(timeline_of, tmp_path, name):
     assert_notified(timeline_of(name)[COURSES[name].fire_within], [NOTIFICATIONS[name]], tmp_path)
 
 
+def test_lost_quorum_is_notified_with_the_dead_servers(timeline_of, tmp_path):
+    name = "quorum-lost"
+    expected = [*[("NomadAgentNotLive", None, None)] * 2, ("NomadQuorumLost", None, None)]
+
+    assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
+
+
 def test_lack_of_memory_is_notified_beside_the_outage(timeline_of, tmp_path):
     name = "task-out-of-memory"
     expected = [("NomadJobDown", "leaks", None), ("NomadTaskOutOfMemory", "leaks", None)]
@@ -199,7 +207,7 @@ def own_rules(expressions: Mapping[str, str]) -> str:
 def test_rolling_restart_raises_nothing(tmp_path):
     incident = INCIDENTS["rolling-restart"]
     minutes = [STEP_MINUTES] * len(incident.steps)
-    minutes[-1] += 6  # Longer than the shortest ``for`` of a warning.
+    minutes[-1] += 6  # Longer than the wait for a reboot.
     proof = own_rules({"AllServersRestarted": "sum(nomad_agent_restarts_total) == 3"})
 
     timeline = play_for_alerts(incident, minutes, [*RULES, proof], tmp_path)

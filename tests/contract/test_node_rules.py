@@ -333,9 +333,8 @@ TEXTS = {
     ),
     "NomadDriverUnhealthy": (
         [Client("w", drivers={"docker": True}), *clients("c", 2, drivers=NO_DOCKER)],
-        "The task driver docker is unhealthy on 2 clients of prod/global. "
-        "Nomad places no allocation there that needs this driver.",
-        "Among them: c0, c1. Repair",
+        "The task driver docker is unhealthy on 2 clients of prod/global. Among them: c0, c1.",
+        "Repair what the driver depends on",
     ),
 }
 """The clients of an incident, the summary of its alert, and a part of the description."""

@@ -92,7 +92,9 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
     if impaired:
         sentences.append(f"Jobs that are impaired by this: {format_list(impaired, limit=MAX_JOBS)}.")
     if problem.cause and problem.about.job:
-        sentences.append(f"The cause: {_title(problem.cause, is_first=False)}.")
+        driver = problem.cause.about.driver
+        which = f" ({driver})" if driver else ""
+        sentences.append(f"The cause: {_title(problem.cause, is_first=False)}{which}.")
     return printable(" ".join(sentences))
 
 

@@ -62,7 +62,7 @@ PROBLEMS: Family[Finding] = Family(
 
 
 def problem_lines(findings: Sequence[Finding]) -> bytes:
-    """Return the sample lines of ``PROBLEMS``. Most labels apply only to some problems, so empty ones are left out."""
+    """Return the sample lines of ``PROBLEMS``. Unlike ``render_family``, this adds the labels of a job's meta."""
     # Prometheus rejects the whole scrape if a series is duplicated.
     values_by_labels = dict(line for finding in findings for line in _lines(finding))
     return "".join(f"{PROBLEMS.name}{{{labels}}} {value}\n" for labels, value in values_by_labels.items()).encode()
@@ -73,4 +73,4 @@ def _lines(finding: Finding) -> Iterator[tuple[str, str]]:
     meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
     for values, start in PROBLEMS.samples(finding):
         labels = (*zip(_LABELS, values, strict=True), *meta)
-        yield ",".join(format_label(name, value) for name, value in labels if value), format_value(start)
+        yield ",".join(format_label(name, value) for name, value in labels), format_value(start)

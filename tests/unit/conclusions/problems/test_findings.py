@@ -119,6 +119,10 @@ def test_job_is_the_effect_only_of_a_driver_that_it_uses():
     findings = findings_of(nodes={REGION: judged(with_docker_down("c1"))}, jobs=[lasting(uses_docker, uses_java)])
 
     assert outline(findings) == dict.fromkeys(["c1", "shop/web", "shop/jar"], ("drivers", True))
+    assert [finding.summary.partition(" The cause: ")[2] for finding in findings[:2]] == [
+        "",
+        "node c1 has an unhealthy driver (docker).",
+    ]
     assert findings[-1].summary == (
         "Node c1 has an unhealthy driver in default/global: docker. Jobs that are down because of this: shop/web."
     )

@@ -17,7 +17,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from tests.support.job_facts import HOUR, KEY, deployment, group, hourly, loop, periodic, runs, service, trouble
 from tests.support.pages import NOW
 from tests.support.region_jobs import gap, key_of, read
-from tests.support.situations import problems_of
+from tests.support.situations import findings_of, problems_of
 
 SINCE = NOW.wall - 100
 LONG_AGO = SINCE - NOTICE_SECONDS - 1
@@ -108,6 +108,12 @@ def test_waiting_job_is_an_effect_if_it_only_lacks_allocations(name):
     job, fault = JOBS[name]
 
     assert fault_of_job(read(job, backlog=BACKLOG)) == fault
+
+
+def test_alert_about_a_waiting_job_has_the_remedy_for_the_scheduler():
+    job, scheduler = findings_of(jobs=[read(service(group(0, 2)), backlog=BACKLOG)])
+
+    assert job.remedy == scheduler.remedy != job.problem.remedy
 
 
 def test_job_for_which_no_work_waits_is_no_effect():
