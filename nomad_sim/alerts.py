@@ -27,7 +27,7 @@ _DURATION = re.compile(
     re.MULTILINE,
 )
 
-_CONFIRMED_AGENT_PROBLEM = re.compile(r'confirmed="true", (?P<matchers>(?:agent!=|kind=~"node_).*?\})')
+_CONFIRMED_AGENT_PROBLEM = re.compile(r'confirmed="true", (?P<matchers>kind=.*?\})')
 
 _REBOOT_SECONDS = 180.0
 """About how long the exporter waits before it confirms the problem of an agent or a node."""

@@ -19,6 +19,7 @@ groups:
     rules:
       # Each confirmed problem of a job once, however many exporters report it, and without the labels that can change.
       # PromQL cannot select the labels of meta by their prefix, so `without` drops the usual labels of a target instead.
+      # Only exporters that read the jobs count. Another exporter would keep reporting a problem that is over.
       #
       # The first part remembers what a restarted exporter cannot know. A problem that was confirmed keeps its labels
       # - while an exporter still reports it, even if that exporter has not confirmed it yet,
@@ -29,12 +30,14 @@ groups:
           topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
             1,
             last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) nomad_problem_start_timestamp_seconds
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
+                nomad_problem_start_timestamp_seconds and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+              )
             or last_over_time(nomad:job_problem:confirmed[5m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="unknown"}
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="ok"}
             or last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind="jobs_unread"}
+              and on (job, nomad_cluster) (nomad_problem_start_timestamp_seconds{kind="jobs_unread"} or nomad_cluster_jobs_monitored == 0)
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
             or last_over_time(nomad:job_problem:confirmed{kind="periodic_job_failed"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
@@ -42,7 +45,10 @@ groups:
             or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
               group without (
                 confirmed, cause, summary, remedy, instance, namespace, pod, container, service, endpoint, node, cluster, region
-              ) (nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!=""})
+              ) (
+                nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!=""}
+                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+              )
           )
           unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
 
@@ -250,10 +256,14 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCriticalJobStopped'
 
       # Evaluations are due and nobody processes them, as when the scheduler is paused.
+      # An exporter that no longer reads the jobs is believed only as long as no other exporter reads them.
       - alert: NomadSchedulingStalled
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
+            unless on (job, instance, nomad_cluster, nomad_region) (
+              nomad_problem_start_timestamp_seconds{kind="jobs_unread"} and on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
+            )
           )
         for: 0s
         keep_firing_for: 3m

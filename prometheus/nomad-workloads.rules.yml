@@ -8,6 +8,7 @@
 #   offset 10m  nomad:job_pending:count: the default progress_deadline of a deployment.
 #   offset 13m  NomadAllocationsQueued, NomadAllocationsPending: a part of their wait of 15 minutes. A `for` between
 #   offset 3m   2m and 10m does not survive a restart of Prometheus. NomadTaskRestarting waits 5 minutes in this way.
+#   [10m]       nomad_job_muted: how long an exporter may be away before its muted jobs raise alerts.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
 #   / 2         nomad:job_failing:count: a group that keeps more than half of its allocations has recovered.
 #   15m         nomad:job_running:before_update: longer than the default progress_deadline, by which an update has failed.
@@ -160,7 +161,7 @@ groups:
             nomad:job_allocations:count{status="queued"} and nomad:job_allocations:count{status="queued"} offset 13m
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
         for: 2m
         labels:
           severity: warning
@@ -192,7 +193,7 @@ groups:
             unless ignoring (task, agent, alloc_id) nomad:task_restarting:count
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
         for: 2m
         labels:
           severity: warning
@@ -216,9 +217,10 @@ groups:
         expr: |
           sum without (task_group) (nomad:job_failing:count)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:confirmed[1h])
+            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
+            and on (nomad_cluster, nomad_region) nomad_cluster_jobs
             unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
           )
         for: 10m
@@ -241,7 +243,7 @@ groups:
       - alert: NomadAllocationsLost
         expr: |
           sum without (task_group, status) (sum_over_time(nomad:job_allocations:increase{status="lost"}[15m]))
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
         for: 0s
         labels:
           severity: info
@@ -269,7 +271,7 @@ groups:
             )
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
         for: 10m
         labels:
           severity: warning
@@ -289,9 +291,10 @@ groups:
       - alert: NomadTaskRestarting
         expr: |
           sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:confirmed[1h])
+            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
+            and on (nomad_cluster, nomad_region) nomad_cluster_jobs
             unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
           )
         for: 2m
@@ -324,7 +327,7 @@ groups:
                 "nomad_namespace", "$1", "namespace", "(.+)")
             )
           )
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
         for: 0s
         keep_firing_for: 5m
         labels:

@@ -676,34 +676,41 @@ groups:
     rules:
       # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
       # `init` and the Helm chart replace the placeholders by the names under `ephemeralNodes`.
-      # Without a leader there is no list of nodes, and only the problems still have the pool and the class.
       - record: nomad:node_ephemeral:info
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (
             last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
             or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
-            or nomad_problem_start_timestamp_seconds{node_pool=~"EPHEMERAL_POOLS"}
-            or nomad_problem_start_timestamp_seconds{node_class=~"EPHEMERAL_CLASSES"}
           )
 
-      # Each confirmed problem of an agent or a node once, however many exporters report it.
-      # The first part remembers what a restarted exporter cannot know. A problem stays confirmed while an exporter
-      # still reports it, and the problem of a node also while the nodes are unread.
-      # If any exporter calls a node replaced or drained, it is right, because another one may have lost its memory.
+      # Each confirmed problem of an agent once, however many exporters report it. A restarted exporter waits again, so
+      # a problem stays confirmed for as long as an exporter reports it.
       - record: nomad:agent_problem:confirmed
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member, kind, cause, driver) (
-            last_over_time(nomad:agent_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, agent, kind, cause, driver) nomad_problem_start_timestamp_seconds
-              unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
-            or last_over_time(nomad:agent_problem:confirmed{kind=~"node_lost|node_disconnected|driver_unhealthy"}[5m])
+          group by (job, nomad_cluster, nomad_region, agent, member, kind, cause) (
+            nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"agent_silent|client_silent|agent_not_ready"}
+            or last_over_time(nomad:agent_problem:confirmed[5m])
+              and on (job, nomad_cluster, nomad_region, agent, kind, cause) nomad_problem_start_timestamp_seconds
+          )
+
+      # The same for nodes, from the exporters that read the nodes. While no exporter does, the problems are kept.
+      # If any exporter calls a node replaced or drained, it is right, because another one may have lost its memory.
+      - record: nomad:node_problem:confirmed
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, kind, driver) (
+            (
+              nomad_problem_start_timestamp_seconds{confirmed="true", kind="driver_unhealthy"}
+              or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected"}
+                unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
+              or nomad_problem_start_timestamp_seconds
+                and on (job, nomad_cluster, nomad_region, agent, kind, driver) last_over_time(nomad:node_problem:confirmed[5m])
+            )
+            and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
+            or last_over_time(nomad:node_problem:confirmed[5m])
               and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind=~"nodes_unread|not_discovered"}
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
-            or nomad_problem_start_timestamp_seconds{confirmed="true", agent!="", kind!~"node_lost|node_disconnected|poll_failing"}
-            or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected"}
-              unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
-              unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
           )
+          unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
 
       # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
       # The alert comes together with those about the single clients. Without a list of nodes, it waits five minutes.
@@ -712,7 +719,7 @@ groups:
           nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
           and nomad:cluster_clients_not_ready:count >= 2
           and (
-            count by (job, nomad_cluster, nomad_region) (nomad:agent_problem:confirmed{kind=~"node_lost|node_disconnected"})
+            count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"})
               / nomad:cluster_clients:count > 0.5
             or nomad:cluster_clients_not_ready:count offset 5m / nomad:cluster_clients:count offset 5m > 0.5
           )
@@ -755,7 +762,7 @@ groups:
       # This warning and the next must outlast the warning NomadClientsNotReady, which they inhibit.
       - alert: NomadNodeDown
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_problem:confirmed{kind="node_lost"})
+          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_lost"})
         for: 0s
         keep_firing_for: 3m
         labels:
@@ -784,7 +791,7 @@ groups:
       - alert: NomadNodeDisconnected
         expr: |
           group by (job, nomad_cluster, nomad_region, agent) (
-            nomad:agent_problem:confirmed{kind="node_disconnected"}
+            nomad:node_problem:confirmed{kind="node_disconnected"}
             or nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
               and on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDisconnected", alertstate="firing"}
           )
@@ -802,7 +809,7 @@ groups:
       # One alert for each driver, because a bad update breaks a driver on all clients at once.
       - alert: NomadDriverUnhealthy
         expr: |
-          count by (job, nomad_cluster, nomad_region, driver) (nomad:agent_problem:confirmed{kind="driver_unhealthy"})
+          count by (job, nomad_cluster, nomad_region, driver) (nomad:node_problem:confirmed{kind="driver_unhealthy"})
         for: 0s
         keep_firing_for: 3m
         labels:

@@ -26,6 +26,7 @@ def exported(findings):
     """Return the series of the problems, as a pair of exporters serves them."""
     lines = problem_lines(findings).decode().splitlines()
     series = {line.rpartition(" ")[0]: [(1, 10)] for line in lines}
+    series['nomad_cluster_jobs{nomad_cluster="default",nomad_region="global"}'] = [(1, 10)]
     return labelled(series, 'job="nomad",instance="e1",pod="p1"') | labelled(series, 'job="nomad",instance="e2"')
 
 

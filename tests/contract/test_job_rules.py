@@ -118,6 +118,7 @@ MAY_BE_DOWN = broken("job_down", is_confirmed=False)
 RUN_FAILED = broken("periodic_job_failed").lasting(2)
 FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
 STALLED = Phase((problem(REGION, "scheduling_stalled"),))
+STALLED_AND_DOWN_WHEN_LAST_READ = Phase((problem(REGION, "jobs_unread"), *STALLED.series, IS_DOWN.series[-1]))
 
 COURSES = [
     case(
@@ -147,6 +148,17 @@ COURSES = [
         "another exporter without jobs does not keep an alert",
         course(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(course(JOBS_UNREAD)),
         {5: DOWN, 12: {}},
+    ),
+    case(
+        "exporter that can no longer read does not keep a problem that another exporter sees repaired",
+        course(IS_DOWN.lasting(1), STALLED_AND_DOWN_WHEN_LAST_READ)
+        | of_second_exporter(course(IS_DOWN.lasting(2), RUNNING)),
+        {6: DOWN, 13: {}},
+    ),
+    case(
+        "lost permission resolves nothing",
+        course(IS_DOWN.lasting(1), Phase(())) | {f"nomad_cluster_jobs_monitored{{{REGION}}}": [(1, 6), (0, LONG)]},
+        always(DOWN, 5),
     ),
     case("purged job ends", course(IS_DOWN.lasting(2), PURGED), {11: DOWN, 12.5: {}}),
     case("alert ends with its exporter", course(IS_DOWN.lasting(2), NO_EXPORTER), {11: DOWN, 12.5: {}}),

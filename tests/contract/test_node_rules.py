@@ -241,6 +241,12 @@ STORIES = [
         ),
         during(1, 17, {}),
     ),
+    RuleTest(
+        "exporter that can no longer read does not keep a loss that another exporter sees repaired",
+        over_time((5, EXPORTER.sees(*WORKING, LOST)), (15, EXPORTER.sees(*WORKING, LOST, has_leader=False)))
+        | over_time((5, SECOND.sees(*WORKING, LOST)), (15, SECOND.sees(*WORKING, Client("c1")))),
+        {4: {DOWN: 1}, 12: {}},
+    ),
     restarted("restart of the exporter resolves no lost client", (8, EXPORTER.sees(*WORKING, *unconfirmed(LOST)))),
     restarted(
         "restart of the exporter without a leader resolves no lost client",

@@ -119,13 +119,15 @@ def stopped(job, at):
 
 
 def muted(job):
+    """Return the exporter's series about a muted job, with one failed scrape."""
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
-    return {f"nomad_job_muted{{{labels}}}": [(1, LONG)]}
+    return interrupted({f"nomad_job_muted{{{labels}}}": [(1, LONG)]}, 25)
 
 
 def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
-    return {f"nomad:job_problem:confirmed{{{labels}}}": [(1, until), *GONE]}
+    is_read = {'nomad_cluster_jobs{nomad_cluster="prod",nomad_region="global"}': [(1, LONG)]}
+    return is_read | {f"nomad:job_problem:confirmed{{{labels}}}": [(1, until), *GONE]}
 
 
 def case(name, series, firing):
@@ -288,7 +290,10 @@ COURSES = [
     case("failed job that is stopped ends", CRASHED | stopped("crashes", 25), {24: FAILING, 31: {}}),
     case(
         "alerts end with the exporter's problem of their job",
-        CRASHED | LOOP | confirmed_problem("crashes", until=25) | confirmed_problem("web", until=25),
+        CRASHED
+        | counter(steps(*range(2, 80, 3)), allocation="other")
+        | confirmed_problem("crashes", until=25)
+        | confirmed_problem("web", until=25),
         {24: FAILING | RESTARTING, 25: FAILING, **always({}, 29)},
     ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),

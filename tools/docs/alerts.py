@@ -37,7 +37,7 @@ def _fires_after(alert: Rule) -> str:
     name = alert["alert"]
     if name in WINDOWS:
         return WINDOWS[name]
-    if "confirmed" in alert["expr"]:
+    if "confirmed" in alert["expr"] and alert["for"] == "0s":
         return _CONFIRMATION
     if name in OFFSETS:
         return durations.text(durations.seconds(alert["for"]) + durations.seconds(OFFSETS[name]))

@@ -49,7 +49,7 @@ def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
     A cause and its effects are confirmed together, because they would otherwise be two notifications.
     """
     confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
-    # The outage of a job ends the patience with its cause: it does not matter any more whether the client only reboots.
+    # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
     confirmed |= {each.cause.key for each in problems if each.cause and each.about.job and each.key in confirmed}
     confirmed |= _begun_together(problems, confirmed)
     return [
@@ -61,18 +61,22 @@ def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
 def _has_outlasted_patience(problem: Problem, now: float) -> bool:
     if problem.is_confirmed is not None:
         return problem.is_confirmed
+    if problem.kind is Kind.CLIENT_SILENT and problem.cause:
+        return False  # Only its node shows whether a replacement can be expected.
     default = math.inf if problem.severity is Severity.NOTICE else _DEFAULT_PATIENCE
-    return problem.since is not None and now - problem.since.time >= _PATIENCE.get(problem.kind, default)
+    seen_until = now if problem.last_seen is None else problem.last_seen
+    return problem.since is not None and seen_until - problem.since.time >= _PATIENCE.get(problem.kind, default)
 
 
 def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> set[ProblemKey]:
-    """Return the problems that began at about the same time as a confirmed problem with the same fault."""
+    """Return the problems of nodes and jobs that began together with a confirmed one that has the same fault."""
     starts: dict[_Incident, dict[ProblemKey, float]] = defaultdict(dict)
     for problem in problems:
+        if problem.severity is Severity.NOTICE or not (problem.about.node or problem.about.job):
+            continue
         fault = fault_of(problem)
         # Everything that a restarted exporter finds seems to have begun at its start.
-        is_dated = problem.since is not None and problem.since.is_exact
-        if problem.since and is_dated and fault in _SHARED_FAULTS and problem.severity is not Severity.NOTICE:
+        if fault in _SHARED_FAULTS and problem.since and problem.since.is_exact:
             starts[problem.region, fault][problem.key] = problem.since.time
 
     together = set()

@@ -64,7 +64,7 @@ def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant)
 
 
 def _is_routine(problem: Problem) -> bool:
-    """Return whether a problem is nothing wrong unless it lasts. After a start, thousands of jobs can be unread."""
+    """Return whether a problem is harmless unless it lasts. After a start, thousands of jobs can be unread."""
     return problem.severity is Severity.NOTICE or problem.kind is Kind.JOB_UNREAD
 
 

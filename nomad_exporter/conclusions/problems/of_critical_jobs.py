@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind
-from nomad_exporter.conclusions.problems.problem import About, Problem, Since
+from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_last_seen
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.all_jobs import is_selected
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import Remedy, nomad_command
@@ -34,26 +35,34 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
     A name does not say in which region its job belongs. So a job is missing only if all regions were read and none has
     the job, and the problem is then reported for the first region.
     """
-    read = {entry.region: entry.known for entry in situation.jobs if isinstance(entry.known, JudgedJobs)}
+    read = [(entry, entry.last_known) for entry in situation.jobs if entry.last_known]
     if not read:
         return
-    gaps = [entry.known for entry in situation.jobs if isinstance(entry.known, JobsGap)]
+    gaps = [entry.known for entry in situation.jobs if isinstance(entry.known, JobsGap) and not entry.outdated]
     is_all_read = all(gap.reason is GapReason.NOT_MONITORED for gap in gaps)
-    first_region, first_jobs = next(iter(read.items()))
+    first_entry, first_jobs = read[0]
 
-    for name in first_jobs.critical:
-        if _WILDCARD.search(name):
-            continue
-        key = JobKey(*name.split("/", 1))
-        found = {region: jobs.by_key[key] for region, jobs in read.items() if key in jobs.by_key}
-        is_muted = is_selected(key, first_jobs.muted)
+    for key in _named_jobs(first_jobs.critical):
+        about = About(job_key=key, is_muted=is_selected(key, first_jobs.muted))
+        found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
         if not found and is_all_read:
-            yield _problem(first_region, About(job_key=key, is_muted=is_muted), key, _MISSING, since=None)
-        for region, judged in found.items():
+            missing = _problem(first_entry.region, about, key, _MISSING, since=None)
+            yield from _as_read(missing, [entry for entry, _ in read], situation.now)
+        for entry, judged in found:
             details = _DETAILS.get(judged.verdict.state)
             if details:
-                about = About(job_key=key, job=judged, is_muted=is_muted)
-                yield _problem(region, about, key, details, _stopped_since(judged))
+                stopped = _problem(entry.region, about._replace(job=judged), key, details, _stopped_since(judged))
+                yield from _as_read(stopped, [entry], situation.now)
+
+
+def _named_jobs(patterns: Iterable[str]) -> list[JobKey]:
+    return [JobKey(*pattern.split("/", 1)) for pattern in patterns if not _WILDCARD.search(pattern)]
+
+
+def _as_read(problem: Problem, evidence: Iterable[RegionJobs], now: Instant) -> Iterable[Problem]:
+    """Return the problem, as last seen if one of the reads that show it is out of date."""
+    outdated = [entry.read_at(now) for entry in evidence if entry.outdated]
+    return as_last_seen([problem], min(outdated)) if outdated else [problem]
 
 
 def _stopped_since(judged: JudgedJob) -> Since:

@@ -23,6 +23,9 @@ from nomad_exporter.verdicts.verdict import in_brackets
 PROMOTION_SECONDS = 3600.0
 """How long healthy canaries may wait for their promotion until they count as forgotten."""
 
+ALL_POOLS = "all"
+"""The built-in node pool that has every client."""
+
 _BY_CONDITION: Mapping[Condition, Kind] = {
     Condition.DOWN: Kind.JOB_DOWN,
     Condition.STARTING: Kind.JOB_STARTING,
@@ -89,7 +92,8 @@ class _Read(NamedTuple):
     valid_until: float
     """The present time, or the time of the read if that is out of date."""
 
-    is_autoscaled: bool
+    autoscaled_pools: frozenset[str]
+    """The node pools in which a new client has replaced another client."""
 
 
 def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
@@ -105,8 +109,8 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
         else:
             yield _gap_problem(entry.region, known)
         if entry.outdated:
-            yield from as_last_seen(_fault(read, judged) for judged in entry.outdated.not_ok)
-            yield from as_last_seen(_deployments(read, entry.outdated))
+            yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read.time)
+            yield from as_last_seen(_deployments(read, entry.outdated), read.time)
 
     jobs.sort(key=lambda placed: not placed[1].is_critical)
     for read, judged in jobs:
@@ -115,11 +119,12 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
 
 def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
     now = situation.now.wall
-    read_at = now - (entry.age or 0.0)
+    read_at = entry.read_at(situation.now)
     nodes = situation.nodes.get(entry.region)
     last_nodes = nodes if nodes is None or isinstance(nodes, JudgedNodes) else nodes.outdated
-    is_autoscaled = last_nodes is not None and bool(last_nodes.autoscaled_groups)
-    return _Read(entry.region, read_at, read_at if entry.outdated else now, is_autoscaled)
+    groups = last_nodes.autoscaled_groups if last_nodes else ()
+    pools = frozenset(pool for _datacenter, pool, _class in groups)
+    return _Read(entry.region, read_at, read_at if entry.outdated else now, pools)
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:
@@ -130,7 +135,9 @@ def _fault(read: _Read, judged: JudgedJob) -> Problem:
 
 
 def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:
-    return is_confirmed(judged, read.time, read.valid_until, is_autoscaled=read.is_autoscaled)
+    pool = judged.job.node_pool
+    is_autoscaled = bool(read.autoscaled_pools) if pool == ALL_POOLS else pool in read.autoscaled_pools
+    return is_confirmed(judged, read.time, read.valid_until, is_autoscaled=is_autoscaled)
 
 
 def _find_kind(judged: JudgedJob) -> Kind:

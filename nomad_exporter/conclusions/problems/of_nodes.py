@@ -70,7 +70,7 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
             yield from _problems_of_list(region, known, situation, situation.now.wall)
             continue
         if known.outdated:
-            yield from as_last_seen(_problems_of_list(region, known.outdated, situation, known.read_at))
+            yield from as_last_seen(_problems_of_list(region, known.outdated, situation, known.read_at), known.read_at)
         if situation.node_ids is None:
             yield _gap_problem(region, known)
 

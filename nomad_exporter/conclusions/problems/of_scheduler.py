@@ -11,7 +11,6 @@ from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.region import RegionJobs
-from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, Backlog
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import Remedy, nomad_command
@@ -61,13 +60,14 @@ def problems_of_scheduler(situation: Situation) -> Iterator[Problem]:
         backlog = last_backlog(entry)
         if backlog is None:
             continue
-        problem = _problem(entry.region, backlog, read_at=situation.now.wall - (entry.age or 0.0))
-        yield from as_last_seen([problem]) if entry.outdated else [problem]
+        read_at = entry.read_at(situation.now)
+        problem = _problem(entry.region, backlog, read_at)
+        yield from as_last_seen([problem], read_at) if entry.outdated else [problem]
 
 
 def last_backlog(entry: RegionJobs) -> Backlog | None:
     """Return the backlog that the newest read of a region has found, even if that read is out of date."""
-    judged = entry.known if isinstance(entry.known, JudgedJobs) else entry.outdated
+    judged = entry.last_known
     return judged.jobs.backlog if judged else None
 
 

@@ -100,6 +100,9 @@ class Problem:
     is_confirmed: bool | None = None
     """Whether normal work cannot explain the problem. None if only its kind and its start can tell."""
 
+    last_seen: float | None = None
+    """The Unix time of the outdated read that showed the problem. Time that passes without a read proves nothing."""
+
     @property
     def key(self) -> ProblemKey:
         """The identity of the problem. An agent can have several failed polls, and a node several drivers."""
@@ -119,7 +122,7 @@ class Problem:
             problem = problem.cause
 
 
-def as_last_seen(problems: Iterable[Problem]) -> Iterator[Problem]:
+def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Problem]:
     """Yield the faults that an outdated read has shown. A fault does not end because the exporter cannot see it."""
     for problem in problems:
         if problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
@@ -127,6 +130,5 @@ def as_last_seen(problems: Iterable[Problem]) -> Iterator[Problem]:
                 problem,
                 message=f"{problem.message} {_OUTDATED}",
                 details=f"{problem.details} {_OUTDATED}".lstrip(),
-                # Time that passes without a read proves nothing.
-                is_confirmed=bool(problem.is_confirmed),
+                last_seen=read_at,
             )

@@ -55,7 +55,7 @@ _WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0
 def is_confirmed(judged: JudgedJob, read_at: float, now: float, *, is_autoscaled: bool = False) -> bool:
     """Return whether normal work cannot explain the state that a job had at the Unix time ``read_at``.
 
-    ``is_autoscaled`` says that new clients are known to replace old ones in the job's region.
+    ``is_autoscaled`` says that new clients are known to replace old ones in the job's node pool.
     """
     verdict = judged.verdict
     if judged.has_stayed_down:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.model import Obstacle
 from nomad_exporter.jobs.read.source import OBSTACLES
@@ -46,6 +47,15 @@ class RegionJobs:
 
     outdated: JudgedJobs | None = None
     """The last verdicts, if they are too old to answer a question."""
+
+    @property
+    def last_known(self) -> JudgedJobs | None:
+        """The newest verdicts, even if they are out of date."""
+        return self.known if isinstance(self.known, JudgedJobs) else self.outdated
+
+    def read_at(self, now: Instant) -> float:
+        """Return the Unix time of the newest verdicts."""
+        return now.wall - (self.age or 0.0)
 
 
 SWITCHED_OFF = JobsGap(GapReason.NOT_MONITORED, "they are switched off", Remedy("To monitor jobs, set --poll.jobs."))

@@ -3,9 +3,12 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
+from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.findings import to_findings
 from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.conclusions.problems.problem import About, Since
 from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
@@ -16,7 +19,7 @@ from tests.support.fleets import AT
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
 from tests.support.pages import NOW
 from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
-from tests.support.situations import findings_of, problems_of, with_dead
+from tests.support.situations import findings_of, problems_of, situation_of, with_dead
 
 
 def lasting(*jobs, seconds=30, **settings):
@@ -70,6 +73,27 @@ def test_client_gets_more_time_where_clients_are_replaced(pool, seconds, is_conf
     nodes = judged(*exchanged, down("c1", pool=pool, modify_index=20), after=before, ago=seconds)
 
     assert outline(findings_of(nodes={REGION: nodes})) == {"c1": ("clients", is_confirmed)}
+
+
+def test_silent_client_only_follows_its_node():
+    [lost_node] = problems_of(nodes=lost("c1", seconds=170))
+    silent = replace(lost_node, kind=Kind.CLIENT_SILENT, about=About(), is_confirmed=None, cause=lost_node)
+    silent = replace(silent, since=Since(NOW.wall - 220))
+
+    findings = to_findings([lost_node, silent, replace(silent, name="c2", cause=None)], Sightings(), NOW)
+
+    assert [finding.problem.is_confirmed for finding in findings] == [False, False, True]
+
+
+@pytest.mark.parametrize(("pool", "is_confirmed"), [("spot", False), ("all", False), ("fixed", True)])
+def test_job_waits_for_an_autoscaler_only_in_its_own_pool(pool, is_confirmed):
+    before = judged(node("old", pool="spot"), ago=9000)
+    nodes = judged(down("old", pool="spot"), node("new", pool="spot", create_index=9), after=before, ago=5000)
+    job = structs.replace(queued("shop/web", PlacementReason.CPU, running=1), node_pool=pool)
+
+    findings = findings_of(nodes={REGION: nodes}, jobs=[lasting(job, seconds=60)])
+
+    assert outline(findings) == {"shop/web": ("capacity", is_confirmed)}
 
 
 def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_its_rack():
@@ -208,6 +232,22 @@ def test_named_critical_job_must_run(job, details):
     assert finding.summary == f"The critical job shop/pay does not run in default/global: {details}"
     assert finding.is_urgent
     assert findings_of(jobs=[lasting(job, critical=("shop/p*",))]) == []
+
+
+@pytest.mark.parametrize(
+    "job", [service("shop/pay", is_stopped=True), service("shop/other")], ids=["stopped", "missing"]
+)
+@pytest.mark.parametrize(("seconds", "is_confirmed"), [(30, False), (60, True)])
+def test_critical_job_stays_as_it_was_last_seen(job, seconds, is_confirmed):
+    last = lasting(job, seconds=0, critical=("shop/pay",))
+    sightings = Sightings()
+    to_findings(problems_of(jobs=[last]), sightings, NOW)
+    outdated = replace(gap(GapReason.OUTDATED), outdated=last.known, age=3600.0 - seconds)
+    later = replace(situation_of(jobs=[outdated]), now=NOW + 3600)
+
+    findings = to_findings(find_problems(later), sightings, later.now)
+
+    assert outline(findings)["shop/pay"] == ("job", is_confirmed)
 
 
 def test_critical_job_is_not_missing_if_another_region_has_it_or_is_unread():
