@@ -37,6 +37,10 @@ def column_titles(panel):
     return panel["transformations"][-1]["options"]["renameByName"]
 
 
+def is_colored(options):
+    return options.get("custom.cellOptions", {"type": "auto"})["type"] != "auto"
+
+
 def missing_is(color):
     return {"type": "special", "options": {"match": "null", "result": {"color": color}}}
 
@@ -63,7 +67,7 @@ def test_title_fits_its_tile(panel):
 def test_empty_cell_has_no_sentence_and_no_color(panel):
     assert overrides(panel)[".*"]["noValue"] == "–"
     for options in overrides(panel).values():
-        if "custom.cellOptions" in options:
+        if is_colored(options):
             assert missing_is(Color.NONE) in options["mappings"]
             assert options["thresholds"]["steps"][0]["color"] != Color.GOOD
 
@@ -81,7 +85,8 @@ def test_names_are_plain_text(panel):
 def test_columns_fit_a_laptop(panel):
     # The summary appears only instead of the labels.
     columns = [overrides(panel).get(title, {}) for title in column_titles(panel).values() if title != "Summary"]
-    widths = [options.get("custom.width", defaults(panel)["custom"]["minWidth"]) for options in columns]
+    shown = [options for options in columns if "custom.hidden" not in options]
+    widths = [options.get("custom.width", defaults(panel)["custom"]["minWidth"]) for options in shown]
 
     assert sum(widths) <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
 
@@ -92,7 +97,10 @@ def test_table_that_begins_with_a_state_has_the_worst_first(panel):
     order = panel["options"].get("sortBy", [])
 
     assert {key["displayName"] for key in order} <= set(titles)
-    if "custom.cellOptions" in overrides(panel).get(titles[0], {}):
+    is_presorted = "sortBy" in [transformation["id"] for transformation in panel["transformations"]]
+    if is_presorted:
+        assert order == []
+    elif is_colored(overrides(panel).get(titles[0], {})):
         assert order[0] == {"displayName": titles[0], "desc": True}
 
 

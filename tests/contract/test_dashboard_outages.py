@@ -64,8 +64,7 @@ def test_healthy_cluster_is_said_to_be_healthy(expect):
     results = {
         OVERALL: overall("OK"),
         "Fleet / Jobs down / A": {"{}": 0},
-        "Fleet / Agents that are not ready / A": summary("All monitored agents are ready"),
-        "Jobs / Jobs that need attention / A": summary("No job needs attention"),
+        "Cluster / Agents that are not ready / A": summary("All monitored agents are ready"),
         "Client / Clients that were not ready / A": {},
         "Client / Clients that were not ready / B": {"{}": 1},
     }
@@ -125,7 +124,7 @@ def test_client_is_not_shown_as_a_server_that_is_safe_to_stop(expect):
 
 @pytest.mark.parametrize(("role", "dashboard"), [("server", "server"), ("client", "client"), ("", "exporter")])
 def test_agent_links_to_the_dashboard_of_its_role(expect, role, dashboard):
-    expect(agent("c1", 0, role), {"Fleet / Agents that are not ready / A": {f'{{{C1}, dashboard="{dashboard}"}}': 3}})
+    expect(agent("c1", 0, role), {"Cluster / Agents that are not ready / A": {f'{{{C1}, dashboard="{dashboard}"}}': 3}})
 
 
 def test_agent_without_a_role_may_be_a_dead_client(expect):
@@ -139,15 +138,6 @@ def test_dead_client_is_named_with_the_time_at_which_it_was_last_ready(expect):
     }
 
     expect(agent("c1", "1 0 1 0 0") | agent("c2", "1x4"), results, minute=4)
-
-
-def test_problem_of_a_job_does_not_begin_again_when_its_condition_changes(expect):
-    series = {
-        f'nomad_job_state{{{WEB}, condition="starting"}}': "_ _ 1 stale",
-        f'nomad_job_state{{{WEB}, condition="down"}}': "_ _ _ 1 1",
-    }
-
-    expect(HEALTHY | series, {"Jobs / Jobs that need attention / D": {f"{{{WEB}}}": 60_000}}, minute=4)
 
 
 def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):

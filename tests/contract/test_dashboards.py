@@ -28,7 +28,7 @@ MAX_CONFIG_MAP = 256 * 1024
 
 UNITS = {value for name, value in vars(units).items() if name[0].isupper()} | {"locale"}
 
-METRIC = re.compile(r"\b(?:nomad_(?:agent|cluster|exporter|job|node)_\w+|process_\w+|scrape_\w+|up)\b")
+METRIC = re.compile(r"\b(?:nomad_(?:agent|cluster|exporter|job|node|problem)_\w+|process_\w+|scrape_\w+|up)\b")
 
 each_board = pytest.mark.parametrize("board", [*map(load, FILES)], ids=[file.stem for file in FILES])
 

@@ -59,9 +59,9 @@ def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
         {
             **tiles("Down"),
             UNMONITORED: {"{}": 0},
-            "Jobs that need attention / A": {f'{{{WEB}, state="given_up"}}': RANKS[Condition.DOWN]},
-            "Jobs that need attention / B": {f"{{{WEB}}}": 0},
-            "Jobs that need attention / C": {f"{{{WEB}}}": 3},
+            "State of all jobs / A": {f'{{{WEB}, state="given_up"}}': RANKS[Condition.DOWN]},
+            "State of all jobs / B": {f"{{{WEB}}}": 0},
+            "State of all jobs / C": {f"{{{WEB}}}": 3},
             "Allocations of services / B": {"{}": 3},
             "Jobs with a problem / B": {"{}": 1},
             "Jobs with a problem / D": {"{}": 0},
@@ -72,7 +72,7 @@ def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
 def test_exporter_that_has_not_read_a_job_adds_nothing(expect: Expect) -> None:
     expect(
         view("a", "running", "ok", 3) | view("b", "unread", "unknown", 3),
-        {**tiles("OK"), **{f"Jobs that need attention / {letter}": {} for letter in "ABC"}},
+        {**tiles("OK"), "State of all jobs / A": {f'{{{WEB}, state="running"}}': RANKS[Condition.OK]}},
     )
 
 
@@ -88,7 +88,7 @@ def test_region_without_a_list_of_jobs_is_shown_as_not_monitored(expect: Expect)
         {
             **{title: {} for title in (*TILES, "Jobs with a problem / B", "Allocations of services / A")},
             UNMONITORED: {"{}": 1},
-            "Jobs that need attention / A": row,
+            "State of all jobs / A": row,
             "Periodic jobs / A": row,
             "Deployments / A": row,
             "Jobs with a problem / A": {"{}": 1},

@@ -28,7 +28,7 @@ Variables = Mapping[str, str]
 class Query:
     """A query of a panel or annotation.
 
-    ``names`` is the format of the names of its series; ``columns`` are the labels that a table shows.
+    ``names`` is the format of the names of its series; ``columns`` are the labels that a table uses.
     """
 
     board: str
@@ -78,7 +78,8 @@ def _columns(panel: Json) -> frozenset[str]:
     options = [transformation["options"] for transformation in panel.get("transformations", ())]
     renamed = (name for each in options for name in each.get("renameByName", ()) if not name.startswith("Value"))
     grouped = (each[key] for each in options for key in ("rowField", "columnField") if key in each)
-    return frozenset((*renamed, *grouped)) - {"summary"}
+    sorted_by = (key["field"] for each in options for key in each.get("sort", ()))
+    return frozenset((*renamed, *grouped, *sorted_by)) - {"summary"}
 
 
 def expand(expr: str, variables: Variables) -> str:

@@ -114,7 +114,23 @@ class ThresholdsProperty(Strict, tag_field="id", tag="thresholds"):
 
 
 class CellProperty(Strict, tag_field="id", tag="custom.cellOptions"):
-    value: Text
+    value: dict[Literal["type", "mode", "wrapText"], str | bool]
+
+
+class WrapProperty(Strict, tag_field="id", tag="custom.wrapText"):
+    value: bool
+
+
+class InspectProperty(Strict, tag_field="id", tag="custom.inspect"):
+    value: bool
+
+
+class HiddenProperty(Strict, tag_field="id", tag="custom.hidden"):
+    value: bool
+
+
+class HideFromProperty(Strict, tag_field="id", tag="custom.hideFrom.viz"):
+    value: bool
 
 
 class LinksProperty(Strict, tag_field="id", tag="links"):
@@ -153,6 +169,10 @@ class Override(Strict):
         | MappingsProperty
         | ThresholdsProperty
         | CellProperty
+        | WrapProperty
+        | InspectProperty
+        | HiddenProperty
+        | HideFromProperty
         | LinksProperty
         | ColorProperty
         | WidthProperty
@@ -199,6 +219,10 @@ class OrganizeFields(Strict, tag_field="id", tag="organize"):
 
 class Merge(Strict, tag_field="id", tag="merge"):
     options: dict[str, None]
+
+
+class SortBy(Strict, tag_field="id", tag="sortBy"):
+    options: dict[Literal["sort"], list[dict[Literal["field"], str]]]
 
 
 class Matrix(Strict, tag_field="id", tag="groupingToMatrix"):
@@ -292,7 +316,7 @@ class TableOptions(Strict):
 
 class Table(Panel, tag_field="type", tag="table"):
     options: TableOptions
-    transformations: list[Merge | OrganizeFields | Matrix]
+    transformations: list[Merge | SortBy | OrganizeFields | Matrix]
 
 
 class Row(Strict, tag_field="type", tag="row"):

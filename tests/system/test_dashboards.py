@@ -30,10 +30,6 @@ INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 EMPTY = {
     "Nomad / Exporter / Values left out / B": "no answer exceeds a limit of the exporter",
     **{f"Nomad / Cluster / Nodes out of service / {letter}": "no client is down for long" for letter in "AB"},
-    **{
-        f"Nomad / Fleet / Jobs that need attention / {letter}": "no job is broken; Jobs has the same table"
-        for letter in "ABCDE"
-    },
     "Nomad / Client / Clients that were not ready / B": "a client is killed, so not all were always ready",
 }
 """Queries that may have no result, with the reason."""

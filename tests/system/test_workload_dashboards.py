@@ -18,8 +18,8 @@ QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARD
 OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / B", "Nomad / Jobs / Periodic jobs / C")
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
 
-OF_ONE_QUERY = {"state", "cause", "status", "version"}
-"""Labels that one query of a table contributes to a row. Every query must have the others, which join the rows."""
+OPTIONAL = {"state", "status", "version", "agent"}
+"""Labels that only one query of a table or only some rows have. Every query must have the others, which join rows."""
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +48,7 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     eventually(series)
     query, found = QUERIES[title], series()
     if query.columns:
-        assert all(query.columns - OF_ONE_QUERY <= labels.keys() <= query.columns for labels in found)
+        assert all(query.columns - OPTIONAL <= labels.keys() <= query.columns for labels in found)
     else:
         assert len({query.name(labels) for labels in found}) == len(found), "two lines have one name"
 

@@ -9,7 +9,7 @@ from tools.dashboards.links import Link, cell
 from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import tile
-from tools.dashboards.queries import CLUSTER
+from tools.dashboards.queries import CLUSTER, with_subject
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
 from tools.dashboards.states import Color, State, States
@@ -26,7 +26,11 @@ SEVERITIES: States = {
 }
 
 SELECTED = 'alertname=~"Nomad.+", nomad_cluster=~"$nomad_cluster|", nomad_region=~"$nomad_region|"'
-"""An alert without a cluster or a region, such as one about the exporter, concerns every selection."""
+"""An alert without a cluster or a region, such as one about the exporter, concerns every selection.
+
+The alerts are selected by name, because older rule files do not set the label ``alert_source``. With such files, a
+selection by that label would be green while alerts fire.
+"""
 
 EVIDENCE = "nomad:region_agents:count and on (job, instance) nomad_exporter_build_info"
 """Has series only if Prometheus evaluates the rules, and has current data for them."""
@@ -40,10 +44,7 @@ def firing(*matchers: str) -> str:
 
 def by_subject(alerts: str, aggregation: str) -> str:
     """Return one series for each alert, with its job, its agent or else its exporter in the label ``subject``."""
-    named = f'label_join({alerts},\n"job_path", "/", "nomad_namespace", "nomad_job")'
-    patterns = {"instance": ".+", "agent": ".+", "member": ".+", "job_path": ".+/.+"}
-    for label, pattern in patterns.items():
-        named = f'label_replace({named},\n"subject", "$1", "{label}", "({pattern})")'
+    named = with_subject(alerts, default="instance")
     return f"{aggregation} by (alertname, {CLUSTER}, subject) ({named})"
 
 

@@ -6,13 +6,13 @@ from nomad_exporter.verdicts.cluster import ClusterStatus
 from tools.dashboards.alerts import ALERT_TILES, ALERTS_TABLE, CRITICAL, WARNING, firing
 from tools.dashboards.board import LEADER_CHANGES, Board, Row
 from tools.dashboards.links import Link, row_link
-from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD, PARTLY_UNKNOWN
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import Label, Value, since, table
-from tools.dashboards.panels.tiles import PARTLY_UNKNOWN, problem_tile, tile
+from tools.dashboards.panels.tiles import problem_tile, tile
 from tools.dashboards.queries import CLUSTER
-from tools.dashboards.shared import clusters, jobs, needs
-from tools.dashboards.shared.agents import READY, VERSION, VERSION_COLUMN, not_ready_table
+from tools.dashboards.shared import clusters, jobs, needs, problems
+from tools.dashboards.shared.agents import READY, VERSION, VERSION_COLUMN
 from tools.dashboards.shared.clusters import agents_not_ready
 from tools.dashboards.states import CLUSTER_STATES, Color, State, States, current_state
 
@@ -33,7 +33,7 @@ NODES_DOWN = f"""min by ({CLUSTER}) (
 
 FINDINGS = {
     State("OK", Color.GOOD): [clusters.ALL_CLUSTERS],
-    PARTLY_UNKNOWN: [jobs.GAPS, f"{clusters.ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_nodes"],
+    PARTLY_UNKNOWN: [jobs.GAPS, clusters.WITHOUT_NODES],
     State("Warning", Color.WARNING): [
         firing(WARNING),
         f"{STATE} > {URGENCY[ClusterStatus.OK]}",
@@ -89,7 +89,7 @@ TILES = [
     ),
     problem_tile(
         "Agents not ready",
-        "Servers and clients that are down or cannot do their work. A table below has their names.",
+        "Servers and clients that are down or cannot do their work. The dashboard Cluster has their names.",
         f"sum({READY} == bool 0)",
         gaps=clusters.VANISHED_CLUSTERS,
     ),
@@ -157,7 +157,7 @@ FLEET = Board(
     "Fleet",
     "All monitored Nomad clusters: which one needs attention.",
     rows=[
-        Row("", [*TILES, CLUSTERS, ALERTS_TABLE, not_ready_table(), jobs.attention_table()]),
+        Row("", [*TILES, problems.all_problems_table(), CLUSTERS, ALERTS_TABLE]),
         OVER_TIME,
         Row("Versions", [VERSIONS], is_closed=True),
     ],

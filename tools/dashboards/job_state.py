@@ -13,7 +13,7 @@ from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile
 from tools.dashboards.queries import CLUSTER, JOB, single, with_label
-from tools.dashboards.shared import jobs, needs
+from tools.dashboards.shared import jobs, needs, problems
 from tools.dashboards.shared.jobs import (
     CONDITIONS,
     JOB_COLUMNS,
@@ -193,7 +193,7 @@ GRAPHS = [
 ]
 
 STATE_ROWS = [
-    Row("", [*TILES, jobs.attention_table(), *GRAPHS]),
+    Row("", [*TILES, problems.job_problems_table(), *GRAPHS]),
     Row("Deployments and periodic jobs", [DEPLOYMENTS, PERIODIC]),
     Row("All jobs", [ALL_JOBS], is_closed=True),
 ]

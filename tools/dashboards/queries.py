@@ -7,9 +7,12 @@ of a pair of exporters are merged by ``max`` or ``min`` before anything is count
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tools.catalogue import FAMILIES
 
 CLUSTER = "nomad_cluster, nomad_region"
@@ -35,8 +38,13 @@ _SELECTED_JOB = (*_CLUSTER_AND_REGION, 'nomad_namespace=~"$nomad_namespace"', 'n
 _SCRAPED_CLUSTER = ('nomad_cluster!=""', 'nomad_cluster=~"$nomad_cluster"', 'nomad_region=~"$nomad_region"')
 """Excludes what another scrape configuration collects from the same agents."""
 
+_PROBLEM = (*TARGET, 'nomad_cluster=~"$nomad_cluster|"', f'nomad_region=~"$nomad_region|{UNKNOWN_REGION}|"')
+_PROBLEM_OF_SELECTED_JOB = (*_PROBLEM, 'nomad_namespace=~"$nomad_namespace|"', 'nomad_job=~"$nomad_job|"')
+"""A problem that lacks one of these labels concerns every value of that label."""
+
 _SELECTOR = re.compile(
-    r"\b(nomad_(?:agent|cluster|exporter|job|node|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b(?:\{([^}]*)\})?"
+    r"\b(nomad_(?:agent|cluster|exporter|job|node|problem|nomad|client)_\w+|nomad:[\w:]+|process_\w+|scrape_\w+|up)\b"
+    r"(?:\{([^}]*)\})?"
 )
 
 _OF_TARGETS = frozenset(
@@ -74,6 +82,8 @@ def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
         return (*_SCRAPED_CLUSTER, *selected_agent)
     if name not in _NAMES:
         raise KeyError(name)
+    if name.startswith("nomad_problem_"):
+        return _PROBLEM_OF_SELECTED_JOB if has_jobs else _PROBLEM
     if name.startswith("nomad_job_"):
         return _SELECTED_JOB if has_jobs else _CLUSTER_AND_REGION
     if name.startswith(("nomad_cluster_", "nomad_node_")):
@@ -95,3 +105,25 @@ def with_job(expr: str) -> str:
 def with_label(expr: str, label: str, text: str) -> str:
     """Return ``expr`` with a fixed text in a label."""
     return f'label_replace({expr}, "{label}", "{text}", "", "")'
+
+
+class Case(NamedTuple):
+    """A text for the series whose label ``source`` matches ``pattern``. In the text, ``$1`` is the matched value."""
+
+    source: str
+    pattern: str
+    text: str = "$1"
+
+
+def with_cases(expr: str, label: str, cases: Iterable[Case]) -> str:
+    """Return ``expr`` with the text of the last case that applies to each series in ``label``."""
+    for case in cases:
+        expr = f'label_replace({expr},\n"{label}", "{case.text}", "{case.source}", "({case.pattern})")'
+    return expr
+
+
+def with_subject(expr: str, default: str) -> str:
+    """Return alerts or problems with their job, their agent or else their label ``default`` in ``subject``."""
+    with_path = f'label_join({expr},\n"job_path", "/", "nomad_namespace", "nomad_job")'
+    cases = (Case(default, ".+"), Case("agent", ".+"), Case("member", ".+"), Case("job_path", ".+/.+"))
+    return with_cases(with_path, "subject", cases)

@@ -41,6 +41,9 @@ ANY_IS_BAD: Steps = {BELOW: Color.GOOD, 1: Color.BAD}
 NO_DATA = State("No data", Color.UNKNOWN)
 """What every panel shows if its queries return nothing. An empty result never proves that all is well."""
 
+PARTLY_UNKNOWN = State("Partly unknown", Color.UNKNOWN)
+"""What a panel shows if it has found no problem, but a part of the selection has no data."""
+
 NEEDS_EXPORTER = "an exporter that Prometheus scrapes"
 
 EXACT = "locale"

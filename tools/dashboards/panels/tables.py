@@ -14,13 +14,22 @@ from grafana_foundation_sdk.models.prometheus import PromQueryFormat
 
 from tools.dashboards.links import Link
 from tools.dashboards.panels import frame
-from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, NO_DATA, Steps
+from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, NO_DATA, PARTLY_UNKNOWN, Steps
 from tools.dashboards.queries import with_label
 from tools.dashboards.states import Color, State, States
 
 _EMPTY_CELL = State("–", Color.NONE)
 
 _COLORED = common.TableColoredBackgroundCellOptions(mode=common.TableCellBackgroundDisplayMode.BASIC)
+
+# Grafana 12 has renamed the options for wrapping and hiding, and each version ignores the names that it does not know.
+# Grafana 10 cannot wrap lines, but shows the whole text if the cell is inspected.
+_WRAPPED = {
+    "custom.cellOptions": common.TableAutoCellOptions(wrap_text=True),
+    "custom.wrapText": True,
+    "custom.inspect": True,
+}
+_HIDDEN = {"custom.hidden": True, "custom.hideFrom.viz": True}
 
 _SUMMARY_VALUE = -1
 """The value of the row that stands in for an empty table. It is shown as an empty cell."""
@@ -57,6 +66,22 @@ class Label:
 
 
 @dataclass(frozen=True, slots=True)
+class Sentences:
+    """A column with the sentences in a label. It takes the room that the others leave, and wraps its lines."""
+
+    title: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class Hidden:
+    """A label that is not shown, but that links can read by its ``title``."""
+
+    title: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
 class Value:
     """A column with the values of a query. Without a ``title``, the query only contributes the labels of its series."""
 
@@ -68,20 +93,28 @@ class Value:
     link: Link | None = None
 
 
+Column = Label | Sentences | Hidden | Value
+
+
 @dataclass(frozen=True, slots=True)
 class AllClear:
-    """What a table says if it has no row, and the query that must return a series to prove the ``text``."""
+    """What a table says if it has no row, and the query that must return a series to prove the ``text``.
+
+    While the query ``gaps`` returns a series, the table says ``PARTLY_UNKNOWN`` instead.
+    """
 
     text: str
     evidence: str
+    gaps: str = ""
 
 
 def table(
     title: str,
     description: str,
-    columns: Sequence[Label | Value],
+    columns: Sequence[Column],
     *,
-    sort: Sequence[str],
+    sort: Sequence[str] = (),
+    order: str = "",
     all_clear: AllClear | None = None,
     needs: str = NEEDS_EXPORTER,
     height: int = 8,
@@ -90,17 +123,19 @@ def table(
 
     The first ``Value`` must have a series for every row, and no negative values. If it has no series, the table shows
     the green ``all_clear`` or a grey ``NO_DATA``. ``sort`` has titles of columns, whose highest values come first.
+    For an order that no column shows, ``order`` names a label by which the rows are sorted alphabetically.
     """
     first, *others = (column for column in columns if isinstance(column, Value))
     summary = _summary_column(all_clear)
     queries = [_or_summary(first.expr, summary.name, all_clear), *(column.expr for column in others)]
-    panel = (
-        _text_table(queries)
-        .with_transformation(DataTransformerConfig("merge", options={}))
-        .with_transformation(DataTransformerConfig("organize", options=_organize([summary, *columns])))
-        .sort_by([parts.TableSortByFieldState().display_name(name).desc(desc=True) for name in sort])
-        .max_data_points(_SINCE_POINTS)
-    )
+    panel = _text_table(queries).with_transformation(DataTransformerConfig("merge", options={}))
+    fields: list[Column] = [summary, *columns]
+    if order:
+        panel.with_transformation(DataTransformerConfig("sortBy", options={"sort": [{"field": order}]}))
+        fields.append(Label("", order))
+    panel.with_transformation(DataTransformerConfig("organize", options=_organize(fields)))
+    panel.sort_by([parts.TableSortByFieldState().display_name(name).desc(desc=True) for name in sort])
+    panel.max_data_points(_SINCE_POINTS)
     for column in (summary, *_widened(columns)):
         if column.title:
             panel.override_by_name(column.title, _properties(_column_options(column, is_first=column is first)))
@@ -152,12 +187,17 @@ def _summary_column(all_clear: AllClear | None) -> Label:
     colors = {NO_DATA.text: NO_DATA.color}
     if all_clear:
         colors[all_clear.text] = Color.GOOD
+    if all_clear and all_clear.gaps:
+        colors[PARTLY_UNKNOWN.text] = PARTLY_UNKNOWN.color
     return Label("Summary", "summary", colors=colors)
 
 
 def _or_summary(rows: str, label: str, all_clear: AllClear | None) -> str:
     """Return ``rows``, or else one series whose ``label`` says why there are no rows."""
     alternatives = [rows]
+    if all_clear and all_clear.gaps:
+        with_gaps = f"group({all_clear.evidence})\nand on () ({all_clear.gaps})"
+        alternatives.append(with_label(f"{_SUMMARY_VALUE} * {with_gaps}", label, PARTLY_UNKNOWN.text))
     if all_clear:
         alternatives.append(with_label(f"{_SUMMARY_VALUE} * group({all_clear.evidence})", label, all_clear.text))
     alternatives.append(with_label(f"vector({_SUMMARY_VALUE})", label, NO_DATA.text))
@@ -167,11 +207,11 @@ def _or_summary(rows: str, label: str, all_clear: AllClear | None) -> str:
 # Columns.
 
 
-def _organize(columns: Sequence[Label | Value]) -> dict[str, object]:
+def _organize(columns: Sequence[Column]) -> dict[str, object]:
     """Return the titles, the order and the hidden fields of a table."""
     values = [column for column in columns if isinstance(column, Value)]
     value_names = (f"Value #{letter}" if len(values) > 1 else "Value" for letter, _ in frame.lettered(values))
-    titles = {column.name if isinstance(column, Label) else next(value_names): column.title for column in columns}
+    titles = {next(value_names) if isinstance(column, Value) else column.name: column.title for column in columns}
     shown = {name: title for name, title in titles.items() if title}
     hidden = ["Time", *(name for name in titles if name not in shown)]
     return {
@@ -181,7 +221,11 @@ def _organize(columns: Sequence[Label | Value]) -> dict[str, object]:
     }
 
 
-def _column_options(column: Label | Value, *, is_first: bool) -> dict[str, object]:
+def _column_options(column: Column, *, is_first: bool) -> Mapping[str, object]:
+    if isinstance(column, Sentences):
+        return _WRAPPED
+    if isinstance(column, Hidden):
+        return _HIDDEN
     options = _label_options(column) if isinstance(column, Label) else _value_options(column, is_first=is_first)
     if column.link:
         options["links"] = [column.link._asdict()]
@@ -211,8 +255,12 @@ def _value_options(column: Value, *, is_first: bool) -> dict[str, object]:
     return options
 
 
-def _width(column: Label | Value) -> int:
-    """Return the pixels that a column needs."""
+def _width(column: Column) -> int:
+    """Return the pixels that a column can use."""
+    if isinstance(column, Sentences):
+        return _LAPTOP_WIDTH
+    if isinstance(column, Hidden):
+        return 0
     if isinstance(column, Label):
         return column.width or _LONG_NAME_WIDTH
     texts = [column.title, _LONGEST_VALUES.get(column.unit, _LONGEST_NUMBER)]
@@ -220,7 +268,7 @@ def _width(column: Label | Value) -> int:
     return _CELL_MARGIN + _CHARACTER_WIDTH * max(map(len, texts))
 
 
-def _widened(columns: Sequence[Label | Value]) -> list[Label | Value]:
+def _widened(columns: Sequence[Column]) -> list[Column]:
     """Return the columns, with the room that they leave on the screen of a laptop divided among the labels."""
     spare = max(0, _LAPTOP_WIDTH - sum(_width(column) for column in columns if column.title))
     share = spare // sum(isinstance(column, Label) for column in columns)

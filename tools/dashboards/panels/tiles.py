@@ -9,11 +9,18 @@ from grafana_foundation_sdk.models.dashboard import DynamicConfigValue
 
 from tools.dashboards.links import Link
 from tools.dashboards.panels import frame
-from tools.dashboards.panels.frame import BELOW, EXACT, NEEDS_EXPORTER, NO_DATA, NONE_IS_GOOD, Queries, Steps
+from tools.dashboards.panels.frame import (
+    BELOW,
+    EXACT,
+    NEEDS_EXPORTER,
+    NO_DATA,
+    NONE_IS_GOOD,
+    PARTLY_UNKNOWN,
+    Queries,
+    Steps,
+)
 from tools.dashboards.queries import with_label
-from tools.dashboards.states import Color, State, States
-
-PARTLY_UNKNOWN = State("Partly unknown", Color.UNKNOWN)
+from tools.dashboards.states import Color, States
 
 _HEIGHT = 3
 

@@ -32,6 +32,9 @@ VANISHED_CLUSTERS = f"({_CLUSTERS_WITH_SERVERS} unless on ({CLUSTER}) nomad_clus
 ALL_CLUSTERS = f"({CURRENT_CLUSTERS} or {_CLUSTERS_WITH_SERVERS})"
 """The current and the vanished clusters."""
 
+WITHOUT_NODES = f"({ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_nodes)"
+"""The clusters of which no exporter has a current list of nodes."""
+
 
 def agents_not_ready(role: str) -> str:
     """Return the number of ``servers`` or ``clients`` of each cluster that no exporter sees ready."""

@@ -14,7 +14,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.jobs.judge.states import Condition
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
-from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
+from tools.dashboards.panels.tables import Label
 from tools.dashboards.panels.tiles import problem_tile
 from tools.dashboards.queries import CLUSTER, JOB, single
 from tools.dashboards.shared import needs
@@ -106,32 +106,3 @@ STATE_COLUMN = Label("State", "state", width=150)
 def allocations(status: str, merge: str = "max") -> str:
     """Return a count of allocations for each job. ``merge`` chooses among the exporters."""
     return f"sum by ({JOB}) ({merge} by ({JOB}, task_group) (nomad_job_allocations_{status}))"
-
-
-def attention_table() -> Builder[Panel]:
-    """Return a table of the jobs that are not OK, the worst first."""
-    problem = 'nomad_job_state{condition!~"ok|unknown"}'
-    of_problems = f"\nand on ({JOB}) {problem}"
-    cause = single(f'group by ({JOB}, cause) (nomad_job_cause{{cause!="unknown"}})', by=JOB)
-    # This reads the history of the few jobs with a problem, and not that of the many jobs that are well.
-    without_problem = f"""{problem} @ end()
-unless on ({JOB}) nomad_job_state{{condition!="ok"}}
-and on ({CLUSTER}) nomad_cluster_jobs"""
-    return table(
-        "Jobs that need attention",
-        "docs/jobs.md explains each state and each cause. Only services have a wanted count.",
-        [
-            Value("Condition", f"{STATE} != {RANKS[Condition.OK]}\n{OR_UNMONITORED}", states=CONDITIONS),
-            *JOB_COLUMNS,
-            STATE_COLUMN,
-            Value("Running", allocations("running", merge="min") + of_problems),
-            Value("Wanted", allocations("wanted") + of_problems),
-            since(without_problem, JOB, problem),
-            Label("Cause", "cause", width=150),
-            Value("", cause + of_problems),
-        ],
-        sort=["Condition", "Since"],
-        all_clear=AllClear("No job needs attention", EVIDENCE),
-        needs=needs.JOBS,
-        height=9,
-    )
