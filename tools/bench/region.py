@@ -28,7 +28,7 @@ FIRST_INDEX = 2_000_000
 ALLOCATION_UPDATES_PER_SECOND = 100
 """How fast the index of the list moves. In Nomad, each update of an allocation moves it, although no node changes."""
 
-_EMPTY_LISTS = ("/v1/jobs", "/v1/deployments", "/v1/evaluations")
+_EMPTY_LISTS = ("/v1/jobs", "/v1/deployments", "/v1/evaluations", "/v1/allocations")
 """The region has no jobs."""
 
 
