@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -22,10 +23,18 @@ JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
 
 FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
 
+Group = Mapping[str, Any]
+"""A group as in the file, with the keys ``name``, ``rules`` and perhaps ``interval``."""
+
+
+def load_groups(files: Sequence[Path] = FILES) -> Sequence[Group]:
+    """Return all groups of rules, in the order of the files."""
+    return [group for file in files for group in yaml.safe_load(file.read_text())["groups"]]
+
 
 def load_rules(files: Sequence[Path] = FILES) -> Sequence[Rule]:
     """Return all rules, in the order of the files."""
-    return [rule for file in files for group in yaml.safe_load(file.read_text())["groups"] for rule in group["rules"]]
+    return [rule for group in load_groups(files) for rule in group["rules"]]
 
 
 def load_alerts(files: Sequence[Path] = FILES) -> Sequence[Rule]:

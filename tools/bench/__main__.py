@@ -20,11 +20,11 @@ from statistics import median
 import trustme
 
 from tests.support import dashboards
+from tools import rules
 from tools.bench import broken_jobs, fleet, job_cost, panel_cost, rule_cost, rule_series, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
-from tools.rules import load_rules
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 """The recorded agents of which the fleets consist."""
@@ -119,24 +119,25 @@ def measure_broken_jobs(size: int, repeats: int) -> Table:
 
 
 def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
-    """Measure the rules about a fleet, without and with its telemetry, and those in the folder ``other``, if given."""
-    rule_sets = {"": load_rules()}
+    """Measure the rules about a fleet: healthy, with faults, and with telemetry. Also those in the folder ``other``."""
+    file_sets: dict[str, Sequence[Path]] = {"": rules.FILES}
     if other:
-        rule_sets[", other rules"] = load_rules(sorted(other.glob(RULE_FILES)))
-    prefixes = rule_cost.metric_prefixes([rule for rules in rule_sets.values() for rule in rules])
+        file_sets[", other rules"] = sorted(other.glob(RULE_FILES))
+    prefixes = rule_cost.metric_prefixes([rule for files in file_sets.values() for rule in rules.load_rules(files)])
     exported = rule_series.scrape_exporter(SERVER, CLIENT, size)
     fleets = {
         f"{size:,} clients": exported,
+        f"{size:,} clients with faults": rule_series.with_faults(exported),
         f"{size:,} clients with telemetry": [*exported, *rule_series.make_telemetry(exported, prefixes)],
     }
     table: dict[str, Sequence[Figures]] = {}
     for name, scraped in fleets.items():
         with ExitStack() as stack:
             measurements = {}
-            for suffix, rules in rule_sets.items():
+            for suffix, files in file_sets.items():
                 prometheus = stack.enter_context(rule_cost.running())
-                rule_cost.fill(prometheus, scraped, rules)
-                measurements[name + suffix] = partial(rule_cost.measure, prometheus, rules)
+                rule_cost.fill(prometheus, scraped, rules.load_rules(files))
+                measurements[name + suffix] = partial(rule_cost.measure, prometheus, rules.load_groups(files))
             table |= repeat(measurements, repeats)
     return table
 

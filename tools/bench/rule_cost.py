@@ -1,4 +1,4 @@
-"""What one evaluation of all rules costs a real Prometheus, beside one plain query over the same clients."""
+"""What all rules cost a real Prometheus in one minute, beside one plain query over the same clients."""
 
 from __future__ import annotations
 
@@ -10,16 +10,19 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
+from statistics import mean, median
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, NamedTuple
 
 import requests
 
+from nomad_exporter.config.parsers import duration
 from tests.support.waiting import eventually
 from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds
 from tools.bench.remote_write import HEADERS, Series, encode_request
-from tools.rules import Rule
+from tools.rules import Group, Rule
 
 HISTORY_SECONDS = 3600 - 15
 """The age of the oldest samples. Prometheus refuses a sample that is an hour older than its newest one."""
@@ -38,8 +41,17 @@ REFERENCE_QUERIES = 50
 _SERIES_PER_REQUEST = 2000
 _LOG_POLL_SECONDS = 0.01
 
+_MINUTE = 60.0
+
+_FIRST_RULE = {"record": "bench:begin", "expr": "vector(0)"}
+_END_OF_GROUP = {"record": "bench:end_of_group", "expr": "vector(0) > 0"}
 _LAST_RULE = {"record": "bench:end", "expr": "vector(1)"}
-"""Its line in the query log marks the end of an evaluation."""
+"""Their lines in the query log mark where an evaluation begins, and where a group and the evaluation end."""
+
+
+class _Cost(NamedTuple):
+    seconds: float
+    samples: float
 
 
 @dataclass(frozen=True)
@@ -139,14 +151,22 @@ def measure_reference(prometheus: Prometheus) -> float:
     return (cpu_seconds(prometheus.process.pid) - before) / REFERENCE_QUERIES
 
 
-def measure(prometheus: Prometheus, rules: Sequence[Rule]) -> Figures:
-    """Return the cost of one evaluation of the rules. Prometheus evaluates no rules before and after."""
+def measure(prometheus: Prometheus, groups: Sequence[Group]) -> Figures:
+    """Return the cost of the rules in one minute. Prometheus evaluates no rules before and after."""
     reference_seconds = measure_reference(prometheus)
     # In one group, each evaluation of all rules has a beginning and an end.
-    _load_groups(prometheus, [{"name": "all", "rules": [*rules, _LAST_RULE]}])
-    figures = measure_evaluations(prometheus, reference_seconds)
+    rules = [rule for group in groups for rule in (*group["rules"], _END_OF_GROUP)]
+    _load_groups(prometheus, [{"name": "all", "rules": [_FIRST_RULE, *rules, _LAST_RULE]}])
+    costs = _measure_groups(prometheus)
     _load_groups(prometheus, [])
-    return figures
+
+    usual = _in_one_minute(groups, costs, INTERVAL)
+    return {
+        "CPU s/min": usual.seconds,
+        "of one query": usual.seconds / reference_seconds,
+        "samples/min": usual.samples,
+        "CPU s/min at 1m": _in_one_minute(groups, costs, _MINUTE).seconds,
+    }
 
 
 def _load_groups(prometheus: Prometheus, groups: Sequence[object]) -> None:
@@ -154,25 +174,61 @@ def _load_groups(prometheus: Prometheus, groups: Sequence[object]) -> None:
     requests.post(f"{prometheus.url}/-/reload", timeout=MAX_READY_SECONDS).raise_for_status()
 
 
-def measure_evaluations(prometheus: Prometheus, reference_seconds: float) -> Figures:
-    """Return the mean cost of the next ``EVALUATIONS`` whole evaluations."""
+def _in_one_minute(groups: Sequence[Group], costs: Sequence[_Cost], default_interval: float) -> _Cost:
+    """Return the sum of the costs, if each group is evaluated at its own interval, or else at ``default_interval``."""
+    seconds = 0.0
+    samples = 0.0
+    for group, cost in zip(groups, costs, strict=True):
+        interval = duration(group["interval"]) if "interval" in group else default_interval
+        seconds += cost.seconds * _MINUTE / interval
+        samples += cost.samples * _MINUTE / interval
+    return _Cost(seconds, samples)
+
+
+def _measure_groups(prometheus: Prometheus) -> list[_Cost]:
+    """Return the cost of one evaluation of each group, over the next ``EVALUATIONS`` whole evaluations.
+
+    The CPU time is known only for the whole process, so each group gets a share by the time that it takes.
+    """
     evaluations = _follow_evaluations(prometheus.folder / "queries.log")
     next(evaluations)  # This one has already begun.
     before = cpu_seconds(prometheus.process.pid)
-    samples = sum(next(evaluations) for _ in range(EVALUATIONS))
-    seconds = (cpu_seconds(prometheus.process.pid) - before) / EVALUATIONS
+    measured = [next(evaluations) for _ in range(EVALUATIONS)]
+    used = (cpu_seconds(prometheus.process.pid) - before) / EVALUATIONS
     _check_rules(prometheus)
-    return {
-        "CPU s": seconds,
-        "of one query": seconds / reference_seconds,
-        "samples read": samples / EVALUATIONS,
-    }
+
+    typical = [
+        _Cost(median(cost.seconds for cost in costs), mean(cost.samples for cost in costs))
+        for costs in zip(*measured, strict=True)
+    ]
+    total = sum(cost.seconds for cost in typical)
+    return [_Cost(used * cost.seconds / total, cost.samples) for cost in typical]
 
 
-def _follow_evaluations(query_log: Path) -> Iterator[int]:
-    """Yield the number of samples that the rules have read, each time an evaluation ends."""
-    deadline = time.monotonic() + MAX_READY_SECONDS
+def _follow_evaluations(query_log: Path) -> Iterator[list[_Cost]]:
+    """Yield how long each group has taken and how many samples it has read, each time an evaluation ends."""
+    costs: list[_Cost] = []
+    began = 0.0
     samples = 0
+    for entry in _follow_log(query_log):
+        query = entry["params"]["query"]
+        # Prometheus 3 has renamed the key.
+        logged = datetime.fromisoformat(entry.get("ts") or entry["time"]).timestamp()
+        samples += entry["stats"]["samples"]["totalQueryableSamples"]
+        if query == _FIRST_RULE["expr"]:
+            began = logged
+        elif query == _END_OF_GROUP["expr"]:
+            costs.append(_Cost(logged - began, samples))
+            began = logged
+            samples = 0
+        elif query == _LAST_RULE["expr"]:
+            yield costs
+            costs = []
+
+
+def _follow_log(query_log: Path) -> Iterator[Any]:
+    """Yield each entry that is added to the query log from now on."""
+    deadline = time.monotonic() + MAX_READY_SECONDS
     line = ""
     with query_log.open() as file:
         file.read()
@@ -181,10 +237,7 @@ def _follow_evaluations(query_log: Path) -> Iterator[int]:
             if not line.endswith("\n"):
                 time.sleep(_LOG_POLL_SECONDS)
                 continue
-            samples += sum(map(int, re.findall(r'"totalQueryableSamples":(\d+)', line)))
-            if f'"query":"{_LAST_RULE["expr"]}"' in line:
-                yield samples
-                samples = 0
+            yield json.loads(line)
             line = ""
     raise RuntimeError(f"Prometheus has not evaluated the rules {EVALUATIONS} times in {MAX_READY_SECONDS:g} s")
 

@@ -1,11 +1,11 @@
-"""The series that Prometheus stores about a healthy fleet: those of a real exporter, and Nomad's own telemetry."""
+"""The series that Prometheus stores about a fleet: those of a real exporter, and Nomad's own telemetry."""
 
 from __future__ import annotations
 
 import json
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -14,7 +14,7 @@ from prometheus_client.samples import Sample
 from tests.support import telemetry
 from tests.support.exporter import POLL_ONCE, Exporter, running
 from tools.bench import fleet
-from tools.bench.nodes import node_id
+from tools.bench.nodes import node_id, node_name
 from tools.bench.polling import MAX_READY_SECONDS
 from tools.bench.region import Region
 from tools.bench.remote_write import Series
@@ -22,6 +22,17 @@ from tools.bench.remote_write import Series
 _EXPORTER_TARGET = {"job": "nomad", "instance": "localhost:9441"}
 
 _RETRY_SECONDS = 5.0
+
+LOST_CLIENTS = 50
+STRANDED_JOBS = 100
+
+_VALUES_OF_LOST_CLIENT: Sequence[tuple[Mapping[str, str], float]] = (
+    ({"__name__": "nomad_agent_live"}, 0),
+    ({"__name__": "nomad_agent_ready"}, 0),
+    ({"__name__": "nomad_node_status", "status": "ready"}, 0),
+    ({"__name__": "nomad_node_status", "status": "down"}, 1),
+)
+"""The series that change if a client dies, by some of their labels, with their new value."""
 
 
 def scrape_exporter(server: str, client: str, size: int) -> Sequence[Series]:
@@ -48,6 +59,47 @@ def _scrape_when_ready(exporter: Exporter, size: int) -> str:
         if len(ready) == len(described) == size:
             return page
     raise RuntimeError(f"the exporter has not found {size} ready clients: {exporter.log[-5:]}")
+
+
+def with_faults(exported: Sequence[Series]) -> Sequence[Series]:
+    """Return the series of an exporter after ``LOST_CLIENTS`` have died, and have taken ``STRANDED_JOBS`` down."""
+    lost = {node_name(number) for number in range(LOST_CLIENTS)}
+    result = [_as_lost(series) if series.labels.get("agent") in lost else series for series in exported]
+    cluster = next(series.labels for series in exported if series.labels["__name__"] == "nomad_cluster_has_leader")
+    region = {label: value for label, value in cluster.items() if label != "__name__"}
+    for name in lost:
+        result += _problems_of_client({**region, "agent": name})
+    for number in range(STRANDED_JOBS):
+        result += _stranded_job({**region, "nomad_namespace": "default", "nomad_job": f"service-{number}"})
+    return result
+
+
+def _as_lost(series: Series) -> Series:
+    if series.labels["__name__"] == "nomad_node_condition":
+        return Series({**series.labels, "condition": "lost"}, 1)
+    for labels, value in _VALUES_OF_LOST_CLIENT:
+        if labels.items() <= series.labels.items():
+            return Series(series.labels, value)
+    return series
+
+
+def _problems_of_client(client: Mapping[str, str]) -> Iterator[Series]:
+    yield _problem(client, "node_lost")
+    yield _problem({**client, "member": client["agent"]}, "client_silent")
+    for source in ("health", "self"):
+        yield Series({**client, "__name__": "nomad_exporter_poll_failing", "source": source, "reason": "refused"}, 1)
+
+
+def _stranded_job(job: Mapping[str, str]) -> Iterator[Series]:
+    yield _problem(job, "job_down")
+    yield Series({**job, "__name__": "nomad_job_state", "state": "unplaceable", "condition": "down"}, 1)
+    for count, value in {"wanted": 1, "running": 0, "queued": 1}.items():
+        yield Series({**job, "__name__": f"nomad_job_allocations_{count}", "task_group": "app"}, value)
+
+
+def _problem(subject: Mapping[str, str], kind: str) -> Series:
+    labels = {"kind": kind, "severity": "warning", "confirmed": "true", "nomad_fault": "clients", "summary": kind}
+    return Series({**subject, **labels, "__name__": "nomad_problem_start_timestamp_seconds"}, time.time())
 
 
 def make_telemetry(exported: Sequence[Series], prefixes: tuple[str, ...]) -> Sequence[Series]:
