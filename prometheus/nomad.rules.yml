@@ -103,13 +103,6 @@ groups:
           nomad:agent_info:instance * on (job, instance) group_left (exporter) nomad:exporter_info:view
 
       # If several exporters monitor an agent, the exporter that sees no fault is right.
-      - record: nomad:agent_live:best
-        expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
-            last_over_time(nomad_agent_live[3m])
-            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
-          )
-
       - record: nomad:agent_ready:best
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
@@ -167,7 +160,12 @@ groups:
       # Agents that respond to no exporter.
       - record: nomad:agent_silent:info
         expr: |
-          (nomad:agent_live:best == 0) + 1
+          (
+            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
+              last_over_time(nomad_agent_live[3m])
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+            ) == 0
+          ) + 1
 
       # Clients that respond to no exporter, although the servers receive their heartbeats. If several nodes have one
       # name, `agent` tells which of them is down. The exporter on a node does not know that label, so there any node
@@ -203,15 +201,6 @@ groups:
           last_over_time(nomad:agent_not_live:timestamp[10m])
           and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_not_live:best
           or on (job, nomad_cluster, nomad_region, agent, member, role, exporter) 0 * nomad:agent_not_live:best + time()
-
-      # Whether each client is ready. A client that has vanished with its exporter is not ready, as long as Prometheus
-      # still tries to scrape that exporter. If the target was removed, too, the client may have been drained.
-      - record: nomad:client_ready:best
-        expr: |
-          nomad:agent_ready:best{role="client"}
-          or on (job, nomad_cluster, nomad_region, agent, member, role, exporter)
-            0 * nomad:agent_gone:timestamp{role="client"}
-            and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
 
   # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a client, so they are cheap.
   - name: nomad-quorum
@@ -594,10 +583,18 @@ groups:
           or on (job, nomad_cluster, nomad_region, agent)
             nomad:node_missing:info and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 0
 
-      # Whether each client is ready, in the regions whose list of nodes is not known.
+      # Whether each client is ready, in the regions whose list of nodes is not known. A client that has vanished with its
+      # exporter is not ready, as long as Prometheus still tries to scrape that exporter. If the target was removed, too,
+      # the client may have been drained.
       - record: nomad:unlisted_client_ready:best
         expr: |
-          nomad:client_ready:best unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
+          (
+            nomad:agent_ready:best{role="client"}
+            or on (job, nomad_cluster, nomad_region, agent, member, role, exporter)
+              0 * nomad:agent_gone:timestamp{role="client"}
+              and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
+          )
+          unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_nodes[3m])
 
       # Clients that should work, but cannot: the missing nodes or, without a list of nodes, the clients that are not ready.
       - record: nomad:client_not_ready:info
@@ -1356,11 +1353,6 @@ groups:
   # No alert needs these records. They are for your own rules and queries.
   - name: nomad-records
     rules:
-      # Each name of an agent once, with its region if it has ever reported one. This is for your own queries.
-      - record: nomad:agent_info:region
-        expr: |
-          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
-
       # The task drivers that a running node has detected, and reports as unhealthy. The series of a driver ends when the
       # driver recovers. So earlier samples count only if the newest scrape has no list of nodes.
       - record: nomad:node_driver_unhealthy:info
@@ -1369,3 +1361,28 @@ groups:
             nomad_node_driver_failing
             or last_over_time(nomad_node_driver_failing[3m]) unless on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
           )
+
+  # No alert needs these records either. They have a series for every client, so they are evaluated less often.
+  - name: nomad-records-of-clients
+    interval: 2m
+    rules:
+      # Each name of an agent once, with its region if it has ever reported one.
+      - record: nomad:agent_info:region
+        expr: |
+          topk by (job, nomad_cluster, agent) (1, group by (job, nomad_cluster, nomad_region, agent) (nomad:agent_info:instance))
+
+      # Whether each agent responds to any exporter.
+      - record: nomad:agent_live:best
+        expr: |
+          max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
+            last_over_time(nomad_agent_live[3m])
+            * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view
+          )
+
+      # Whether each client is ready, as in nomad:unlisted_client_ready:best, but in all regions.
+      - record: nomad:client_ready:best
+        expr: |
+          nomad:agent_ready:best{role="client"}
+          or on (job, nomad_cluster, nomad_region, agent, member, role, exporter)
+            0 * nomad:agent_gone:timestamp{role="client"}
+            and on (job, exporter) label_replace(last_over_time(up[3m]) == 0, "exporter", "$1", "instance", "(.+)")
