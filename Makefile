@@ -165,8 +165,8 @@ simulate: $(INSTALLED)
 drill-systemd:
 	tests/drills/systemd.sh
 
-# Incidents of jobs on a real Nomad cluster on loopback; requires nomad on the PATH, or NOMAD=/path/to/nomad.
-# Options in ARGS, such as ARGS="--only leader-ends --save build/drill".
+# Incidents on real Nomad clusters on loopback; requires Prometheus, Alertmanager, and nomad on the PATH or in NOMAD.
+# Options in ARGS, such as ARGS="--scenarios dead-client --save build/drill".
 drill-nomad: $(INSTALLED)
 	@$(BIN)/python -m tools.drill_nomad $(ARGS)
 

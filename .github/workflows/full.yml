@@ -42,14 +42,18 @@ jobs:
           persist-credentials: false
       - run: make test PROFILE=ci ARGS="tests/contract tests/unit"
 
-  # Incidents of jobs on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
+  # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
   nomad:
     runs-on: ubuntu-latest
-    timeout-minutes: 20
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         nomad: ["1.4.14", "2.0.5"]
+        part: [faults, normal-work]
+        include:
+          - part: normal-work
+            arguments: --scenarios normal-work --work-minutes 35 # long enough to reboot every agent
     container:
       image: python:3.11-bookworm
       options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts.
@@ -66,9 +70,15 @@ jobs:
           curl --fail --silent --show-error --retry 3 --remote-name-all "${release}_linux_amd64.zip" "${release}_SHA256SUMS"
           sha256sum --check --ignore-missing "nomad_${VERSION}_SHA256SUMS"
           unzip "nomad_${VERSION}_linux_amd64.zip" nomad -d /usr/local/bin
-      - run: make drill-nomad ARGS="--save build/drill"
-      - if: failure()
+      - name: Install Prometheus and Alertmanager
+        run: |
+          apt-get update --quiet
+          apt-get install --quiet --yes --no-install-recommends prometheus prometheus-alertmanager
+      - env:
+          ARGUMENTS: ${{ matrix.arguments }}
+        run: make drill-nomad ARGS="--save build/drill $ARGUMENTS"
+      - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v7
         with:
-          name: drill-nomad-${{ matrix.nomad }}
+          name: drill-nomad-${{ matrix.nomad }}-${{ matrix.part }}
           path: build/drill

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
@@ -12,13 +14,21 @@ from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.read.troubles import Cause
 from tests.support.waiting import PATIENCE
 from tools.drill_nomad.__main__ import find_nomad
-from tools.drill_nomad.agents import Ports, client_config, server_config
-from tools.drill_nomad.cluster import DrillError
+from tools.drill_nomad.agents import Layout, Ports, client_config, server_config
+from tools.drill_nomad.alerts.monitoring import alertmanager_config
+from tools.drill_nomad.alerts.notifications import Alert, Notification, Told, find_misses, share_out
+from tools.drill_nomad.alerts.scenarios import JOBS
+from tools.drill_nomad.alerts.table import Result, format_results
+from tools.drill_nomad.cluster import DrillError, reserved_ports
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.reports import Expected, Report, Sample, find_miss
 
-PORTS = Ports(16000, 16001, 16002)
-CLIENT = client_config("shared", PORTS, 1, PORTS, (2, 0))
+ROOT = Path(__file__).parents[2]
+
+PORTS = Ports(*range(16000, 16000 + len(Ports._fields)))
+LAYOUT = Layout(["shared"], ["server-1", "server-2"], docker_clients=["shared"])
+SERVER = server_config("server-1", LAYOUT, PORTS)
+CLIENT = client_config("shared", LAYOUT, PORTS, (2, 0))
 
 LOOP = Expected("crash_looping", "exited")
 NO_FAULT = Expected("running", detours=("starting",))
@@ -38,9 +48,9 @@ leftovers.kill_descendants()
 """
 
 
-@pytest.mark.parametrize("config", [server_config(PORTS, 1), CLIENT], ids=["server", "client"])
+@pytest.mark.parametrize("config", [SERVER, CLIENT], ids=["server", "client"])
 def test_agents_stay_on_loopback_and_demand_a_token(config) -> None:
-    assert {config["bind_addr"], *config["advertise"].values()} == {"127.0.0.1"}
+    assert all(ip_address(host).is_loopback for host in (config["bind_addr"], *config["advertise"].values()))
     assert config["disable_update_check"]
     assert not any(config["consul"][key] for key in ("auto_advertise", "server_auto_join", "client_auto_join"))
     assert config["acl"]["enabled"]
@@ -52,12 +62,20 @@ def test_clients_look_for_no_cloud() -> None:
     assert {"env_aws", "env_gce", "env_azure", "env_digitalocean"} <= set(denied)
 
 
+def test_docker_driver_talks_only_to_the_drill() -> None:
+    assert {"docker": [{"config": [{"endpoint": f"tcp://127.0.0.1:{PORTS.docker}"}]}]} in CLIENT["plugin"]
+
+
+@pytest.mark.slow
+def test_clusters_side_by_side_share_no_port() -> None:
+    with reserved_ports() as first, reserved_ports() as second:
+        assert not set(first) & set(second)
+
+
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the drill needs Linux")
 def test_process_that_outlives_its_parent_is_killed() -> None:
-    root = Path(__file__).parents[2]
-
-    orphan = subprocess.check_output([sys.executable, "-c", LEAVE_AN_ORPHAN], cwd=root, text=True, timeout=PATIENCE)
+    orphan = subprocess.check_output([sys.executable, "-c", LEAVE_AN_ORPHAN], cwd=ROOT, text=True, timeout=PATIENCE)
 
     assert not Path("/proc", str(int(orphan))).exists()
 
@@ -96,3 +114,55 @@ def test_late_broken_and_false_reports_are_misses(expected: Expected, history: s
     samples = [Sample(second, REPORTS[letter]) for second, letter in enumerate(history)]
 
     assert find_miss(expected, samples, last_step=0, deadline=3) == miss
+
+
+def sent(at: float, text: str = "c1 is down", receiver: str = "tickets", *, is_firing: bool = True, **labels: str):
+    return Notification(at, receiver, [Alert({"alertname": "NomadNodeDown", **labels}, text, is_firing)])
+
+
+@pytest.mark.parametrize(
+    ("notifications", "misses"),
+    [
+        ([sent(180)], []),
+        ([], ["tickets must get one notification (got 0)"]),
+        ([sent(60), sent(90)], ["tickets must get one notification (got 2)"]),
+        ([sent(181)], ["tickets must be notified within 180s (got 181s)"]),
+        ([sent(-5)], ["tickets must be notified within 180s (got -5s)"]),
+        ([sent(60, "a job is down")], ["tickets was not told: c1"]),
+        ([sent(60), sent(60, receiver="pager")], ["pager must get no notification (got 1)"]),
+        (
+            [sent(60), sent(90, is_firing=False)],
+            ["tickets was told that the lasting fault is resolved (NomadNodeDown)"],
+        ),
+    ],
+)
+def test_late_repeated_and_vague_notifications_are_misses(notifications, misses: list[str]) -> None:
+    assert find_misses(Told({"tickets": ["c1"]}), notifications, began=0) == misses
+
+
+def test_every_notification_belongs_to_an_incident() -> None:
+    run = sent(1, nomad_job="backup/periodic-1")
+    server = sent(2, member="server-3.global")
+    stray = sent(3, nomad_job="backup-2")
+
+    assert share_out([run, server, stray], [{"backup"}, {"server-3"}, set()]) == [[run], [server], [stray]]
+
+
+def test_name_of_a_job_does_not_pass_for_its_cause() -> None:
+    for incident in JOBS.incidents:
+        for name, cause in incident.told.texts.values():
+            assert not re.search(cause, f"Job default/{name} is down.")
+
+
+def test_drill_finds_the_team_route_in_the_shipped_file() -> None:
+    config = alertmanager_config((ROOT / "prometheus/alertmanager.yml").read_text(), PORTS)
+
+    assert "'receiver': 'shop'" in repr(config["route"])
+
+
+def test_table_has_delay_count_and_text() -> None:
+    result = Result("client-dies", 10, [sent(105), sent(400, is_firing=False)], misses=[])
+
+    table = format_results("clients", [result], seconds=720, loads=[1.0])
+
+    assert "| client-dies | ok | tickets | 1:35, 6:30 (resolved) | 1 | NomadNodeDown: c1 is down |" in table

@@ -1,7 +1,7 @@
-"""Let incidents happen to jobs on a real Nomad cluster, and check the state and the cause that the exporter reports.
+"""Let incidents happen on real Nomad clusters, and check what the exporter reports and who is notified.
 
-The drill needs Linux, and a nomad program on the PATH or in the variable NOMAD. It takes about seven minutes.
-The exit code is 1 if the exporter has missed an expectation, and 2 if the drill could not run.
+The drill needs Linux, Prometheus, Alertmanager, and a nomad program on the PATH or in the variable NOMAD.
+The exit code is 1 if an expectation was missed, and 2 if the drill could not run.
 """
 
 from __future__ import annotations
@@ -15,13 +15,20 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tools.drill_nomad import results
-from tools.drill_nomad.agents import Version
+from tools.drill_nomad.agents import Layout, Version
+from tools.drill_nomad.alerts.monitoring import find_programs
+from tools.drill_nomad.alerts.normal_work import NORMAL_WORK, normal_work
+from tools.drill_nomad.alerts.run import Options, play_side_by_side
+from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS
 from tools.drill_nomad.cluster import DrillError, running_cluster, version_of
 from tools.drill_nomad.drill import exporter_flags, run_drill
 from tools.drill_nomad.incident import Incident
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.leftovers import STOP_SIGNALS
 from tools.drill_nomad.play import Play
+
+REPORTS = "reports"
+"""The scenario that checks the exporter's own outputs. All others check notifications."""
 
 
 def find_nomad() -> Path:
@@ -53,11 +60,8 @@ def playable(incidents: Sequence[Incident], version: Version) -> list[Incident]:
     return kept
 
 
-def drill(incidents: Sequence[Incident], evidence: Path | None) -> bool:
+def drill_reports(program: Path, incidents: Sequence[Incident], evidence: Path | None) -> bool:
     """Play the incidents, print the table, and return whether every expectation was met."""
-    if sys.platform != "linux":
-        raise DrillError(f"the system must be Linux, where the drill can find all its processes (got {sys.platform})")
-    program = find_nomad()
     incidents = playable(incidents, version_of(program))
     clients = sorted({client for incident in incidents for client in incident.clients})
 
@@ -68,7 +72,7 @@ def drill(incidents: Sequence[Incident], evidence: Path | None) -> bool:
 
     print(f"Playing {len(incidents)} incidents on {program}. The results take up to seven minutes.\n")
     print(results.HEADER, flush=True)
-    with running_cluster(program, clients) as cluster:
+    with running_cluster(program, Layout(clients)) as cluster:
         plays, watches = run_drill(cluster, exporter_flags(cluster), incidents, on_end)
         if evidence:
             results.save_logs(watches, sorted(cluster.folder.glob("*.log")), evidence)
@@ -81,19 +85,68 @@ def drill(incidents: Sequence[Incident], evidence: Path | None) -> bool:
     return passed == len(plays) and not other_misses
 
 
+def drill(arguments: argparse.Namespace) -> bool:
+    """Play the selected scenarios, and return whether every expectation was met."""
+    if sys.platform != "linux":
+        raise DrillError(f"the system must be Linux, where the drill can find all its processes (got {sys.platform})")
+    nomad = find_nomad()
+    selected = [REPORTS] if arguments.only else arguments.scenarios
+    scenarios = [each for each in (*FAULT_SCENARIOS, normal_work(arguments.work_minutes)) if each.name in selected]
+    # A missing program is named before the first scenario has taken its time.
+    programs = find_programs(arguments.exporter) if scenarios else None
+    is_passed = True
+    if REPORTS in selected:
+        # This scenario keeps the machine busy, which would delay the notifications of the others.
+        incidents = [each for each in INCIDENTS if not arguments.only or each.name in arguments.only]
+        is_passed &= drill_reports(nomad, incidents, arguments.save)
+    if programs:
+        options = Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
+        is_passed &= play_side_by_side(scenarios, options)
+    return is_passed
+
+
+def parse_arguments() -> argparse.Namespace:
+    """Return the arguments of the command line."""
+    usual = [REPORTS, *(scenario.name for scenario in FAULT_SCENARIOS)]
+    parser = argparse.ArgumentParser(prog="python -m tools.drill_nomad", description=__doc__)
+    selection = parser.add_mutually_exclusive_group()
+    selection.add_argument(
+        "--scenarios",
+        nargs="+",
+        choices=[*usual, NORMAL_WORK],
+        default=usual,
+        metavar="SCENARIO",
+        help=f"scenarios to play: %(choices)s (default: all but {NORMAL_WORK})",
+    )
+    selection.add_argument(
+        "--only",
+        nargs="+",
+        choices=[incident.name for incident in INCIDENTS],
+        metavar="INCIDENT",
+        help=f"incidents of the scenario {REPORTS} to play, without any other scenario",
+    )
+    parser.add_argument(
+        "--work-minutes", type=float, default=60, metavar="N", help=f"length of {NORMAL_WORK} (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--watch-minutes", type=float, default=0, metavar="N", help="least time to wait for late notifications"
+    )
+    parser.add_argument(
+        "--exporter", metavar="PROGRAM", help="another nomad-exporter whose notifications to check, such as a release"
+    )
+    parser.add_argument("--save", type=Path, metavar="FOLDER", help="folder for tables, reports, alerts and logs")
+    return parser.parse_args()
+
+
 def main() -> int:
     """Run the drill that the arguments select, and return the exit code."""
-    names = [incident.name for incident in INCIDENTS]
-    parser = argparse.ArgumentParser(prog="python -m tools.drill_nomad", description=__doc__)
-    parser.add_argument("--only", nargs="+", choices=names, default=names, metavar="INCIDENT", help="incidents to play")
-    parser.add_argument("--save", type=Path, metavar="FOLDER", help="folder for reports, allocations and logs")
-    arguments = parser.parse_args()
+    arguments = parse_arguments()
     if arguments.save:
         arguments.save.mkdir(parents=True, exist_ok=True)
     for number in STOP_SIGNALS:
         signal.signal(number, signal.default_int_handler)
     try:
-        is_passed = drill([incident for incident in INCIDENTS if incident.name in arguments.only], arguments.save)
+        is_passed = drill(arguments)
     except DrillError as error:
         print(f"The drill cannot run: {error}", file=sys.stderr)
         return 2

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+from collections.abc import Sequence
+from ipaddress import IPv4Address
 from typing import Any, NamedTuple
 
 HOST = "127.0.0.1"
@@ -17,36 +19,78 @@ MEMORY_HOG = "/bin/dd"
 FOREIGN_FINGERPRINTS = ("env_aws", "env_gce", "env_azure", "env_digitalocean", "consul", "vault")
 """The fingerprints that would contact the metadata service of a cloud, or another program on this machine."""
 
+TELEMETRY = {
+    "prometheus_metrics": True,
+    "publish_node_metrics": True,
+    "publish_allocation_metrics": True,
+    "collection_interval": "15s",
+}
+"""The settings of ``deploy/nomad/telemetry.hcl``, with a longer interval that spares the machine."""
+
 Config = dict[str, Any]
 Version = tuple[int, int]
 
 
 class Ports(NamedTuple):
-    """The ports of one agent."""
+    """The ports of one cluster, and of the programs around it. All agents have the same ports, as in production."""
 
+    closed: int
+    """A port that is taken, and that refuses connections."""
     http: int
     rpc: int
     serf: int
+    docker: int
+    exporter: int
+    prometheus: int
+    alertmanager: int
+    inbox: int
 
 
-def server_config(ports: Ports, closed_port: int) -> Config:
-    """Return the configuration of the only server. Nothing may listen at ``closed_port``."""
-    server = {
+class Layout(NamedTuple):
+    """The agents of a cluster, by name."""
+
+    clients: Sequence[str]
+    servers: Sequence[str] = ("server",)
+    docker_clients: Sequence[str] = ()
+    """The clients that also have the driver ``docker``, whose daemon is at the port ``docker``."""
+    is_like_production: bool = False
+    """Whether the agents publish their telemetry, and the servers miss a client after Nomad's default time."""
+
+    def host(self, agent: str) -> str:
+        """Return the loopback address that an agent has for itself."""
+        return str(IPv4Address(HOST) + [*self.servers, *self.clients].index(agent))
+
+
+def server_config(name: str, layout: Layout, ports: Ports) -> Config:
+    """Return the configuration of a server."""
+    server: Config = {
         "enabled": True,
-        "bootstrap_expect": 1,
-        "heartbeat_grace": "30s",  # A busy machine must not lose a client.
+        "bootstrap_expect": len(layout.servers),
         "default_scheduler_config": {
             "preemption_config": {"service_scheduler_enabled": True, "batch_scheduler_enabled": True}
         },
     }
-    return _agent_config("server", ports, closed_port) | {"server": server}
+    peers = [f"{layout.host(peer)}:{ports.serf}" for peer in layout.servers if peer != name]
+    if peers:
+        server["server_join"] = {"retry_join": peers, "retry_interval": "2s"}
+    if not layout.is_like_production:
+        server["heartbeat_grace"] = "30s"  # A busy machine must not lose a client.
+    return _agent_config(name, layout, ports) | {"server": server}
 
 
-def client_config(name: str, ports: Ports, closed_port: int, server: Ports, version: Version) -> Config:
-    """Return the configuration of a client of that ``server``."""
+def client_config(name: str, layout: Layout, ports: Ports, version: Version) -> Config:
+    """Return the configuration of a client."""
+    raw_exec = {"enabled": True}
+    if version < (1, 7):
+        raw_exec["no_cgroups"] = True  # Their names are random, so the drill could not remove them.
+    plugins: list[Config] = [{"raw_exec": [{"config": [raw_exec]}]}]
+    drivers = "raw_exec,exec"
+    if name in layout.docker_clients:
+        plugins.append({"docker": [{"config": [{"endpoint": f"tcp://{HOST}:{ports.docker}"}]}]})
+        drivers += ",docker"
     client = {
         "enabled": True,
-        "servers": [f"{HOST}:{server.rpc}"],
+        "servers": [f"{layout.host(server)}:{ports.rpc}" for server in layout.servers],
         "network_interface": "lo",
         "cpu_total_compute": 4000,
         "memory_total_mb": CLIENT_MEMORY_MB,
@@ -56,28 +100,25 @@ def client_config(name: str, ports: Ports, closed_port: int, server: Ports, vers
         "gc_inode_usage_threshold": 100,
         # By default, Nomad copies most of /usr for each task of the driver exec.
         "chroot_env": {os.path.realpath(path): path for path in _files_to_run(MEMORY_HOG)},
-        "options": {"fingerprint.denylist": ",".join(FOREIGN_FINGERPRINTS), "driver.allowlist": "raw_exec,exec"},
+        "options": {"fingerprint.denylist": ",".join(FOREIGN_FINGERPRINTS), "driver.allowlist": drivers},
     }
-    raw_exec = {"enabled": True}
-    if version < (1, 7):
-        raw_exec["no_cgroups"] = True  # Their names are random, so the drill could not remove them.
-    plugins = [{"raw_exec": [{"config": [raw_exec]}]}]
-    return _agent_config(name, ports, closed_port) | {"client": client, "plugin": plugins}
+    return _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
 
 
-def _agent_config(name: str, ports: Ports, closed_port: int) -> Config:
+def _agent_config(name: str, layout: Layout, ports: Ports) -> Config:
+    host = layout.host(name)
     return {
         "name": name,
-        "bind_addr": HOST,
-        "advertise": {"http": HOST, "rpc": HOST, "serf": HOST},
-        "ports": ports._asdict(),
+        "bind_addr": host,
+        "advertise": {"http": host, "rpc": host, "serf": host},
+        "ports": {"http": ports.http, "rpc": ports.rpc, "serf": ports.serf},
         "disable_update_check": True,
         # Without ACLs, every user of this machine could run commands through raw_exec.
         "acl": {"enabled": True},
         "limits": {"http_max_conns_per_client": 0},  # All incidents connect from the same address.
-        "telemetry": {"collection_interval": "60s"},
+        "telemetry": TELEMETRY if layout.is_like_production else {"collection_interval": "60s"},
         "consul": {
-            "address": f"{HOST}:{closed_port}",
+            "address": f"{HOST}:{ports.closed}",
             "auto_advertise": False,
             "server_auto_join": False,
             "client_auto_join": False,

@@ -1,4 +1,4 @@
-"""A real Nomad cluster with ACLs: one server and some clients, each in a process of its own."""
+"""A real Nomad cluster with ACLs: servers and clients, each in a process of its own."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ import requests
 
 from tests.support.exporter import send
 from tools.drill_nomad import leftovers
-from tools.drill_nomad.agents import HOST, Config, Ports, Version, client_config, server_config
+from tools.drill_nomad.agents import HOST, Config, Layout, Ports, Version, client_config, server_config
+from tools.drill_nomad.programs import Program
 
 POLICIES = Path(__file__).parents[2] / "deploy/nomad"
 
@@ -42,29 +43,45 @@ def version_of(program: Path) -> Version:
 class Cluster:
     """The agents, and their API with a management token. All their files are in ``folder``."""
 
-    def __init__(self, program: Path, folder: Path, closed_port: int) -> None:
+    def __init__(self, program: Path, folder: Path, layout: Layout, ports: Ports) -> None:
         self.folder = folder
-        self.closed_port = closed_port
-        """A port that is taken, and that refuses connections."""
-        self.url = ""
-        self.agents: dict[str, subprocess.Popen[bytes]] = {}
+        self.layout = layout
+        self.ports = ports
+        self.programs: dict[str, Program] = {}
+        """The agents, and what else runs beside them, by name."""
         self._token = ""
         self._program = program
 
-    def start(self, clients: Sequence[str]) -> None:
-        """Start the server and these clients, and wait until all are ready."""
+    @property
+    def url(self) -> str:
+        """The address of the first server that runs."""
+        servers = self.layout.servers
+        server = next((name for name in servers if self.programs[name].is_started), servers[0])
+        return f"http://{self.layout.host(server)}:{self.ports.http}"
+
+    def start(self) -> None:
+        """Start the servers and the clients, and wait until all are ready."""
         (self.folder / "bin").mkdir()
         (self.folder / "bin/nomad").symlink_to(self._program)
         version = version_of(self._program)
-        server, *others = _free_ports(1 + len(clients))
-        self.url = f"http://{HOST}:{server.http}"
-        self._start_agent(server_config(server, self.closed_port))
-        self._wait_for("a leader", lambda: self.get("/v1/status/leader"))
+        for name in self.layout.servers:
+            self._start_agent(server_config(name, self.layout, self.ports))
+        self.wait_for("Nomad must have a leader", lambda: self.get("/v1/status/leader"))
         self._token = self.put("/v1/acl/bootstrap")["SecretID"]
-        for name, ports in zip(clients, others, strict=True):
-            self._start_agent(client_config(name, ports, self.closed_port, server, version))
-        ready = ["ready"] * len(clients)
-        self._wait_for("ready clients", lambda: [node["Status"] for node in self.get("/v1/nodes")] == ready)
+        for name in self.layout.clients:
+            self._start_agent(client_config(name, self.layout, self.ports, version))
+        ready = ["ready"] * len(self.layout.clients)
+        self.wait_for("the clients must be ready", lambda: [node["Status"] for node in self.get("/v1/nodes")] == ready)
+
+    def run(self, name: str, command: Sequence[str]) -> None:
+        """Start a program that ends with the cluster, and whose log is in the cluster's folder."""
+        self.programs[name] = Program(command, self._environment(), self.folder / f"{name}.log")
+        self.programs[name].start()
+
+    def leader(self) -> str:
+        """Return the name of the leader."""
+        host, _, _ = self.get("/v1/status/leader").partition(":")
+        return {self.layout.host(name): name for name in self.layout.servers}[host]
 
     def get(self, path: str) -> Any:
         """Return the decoded answer of the server."""
@@ -101,6 +118,21 @@ class Cluster:
         file.write_text(token["SecretID"])
         return file
 
+    def wait_for(self, demand: str, condition: Callable[[], object]) -> None:
+        """Wait until the condition is true. Raise ``DrillError`` if a program ends, or if that takes too long."""
+        deadline = time.monotonic() + START_SECONDS
+        while not is_true(condition):
+            self.check_programs()
+            if time.monotonic() > deadline:
+                raise DrillError(f"{demand} within {START_SECONDS:g} seconds")
+            time.sleep(0.5)
+
+    def check_programs(self) -> None:
+        """Raise ``DrillError`` if a program has ended that the drill has not stopped."""
+        for name, program in self.programs.items():
+            if program.has_crashed():
+                raise DrillError(f"{name} has ended:\n{program.log.read_text()[-2000:]}")
+
     def _request(self, method: str, path: str, body: object) -> Any:
         response = send(method, self.url + path, json=body, headers={"X-Nomad-Token": self._token})
         if not response.ok:
@@ -115,40 +147,25 @@ class Cluster:
         name = config["name"]
         file = self.folder / f"{name}.json"
         file.write_text(json.dumps(config | {"data_dir": str(self.folder / "agents" / name / "data")}))
-        with (self.folder / f"{name}.log").open("wb") as log:
-            self.agents[name] = subprocess.Popen(
-                [self._program, "agent", "-config", file],
-                env=self._environment(),
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=subprocess.STDOUT,
-                start_new_session=True,  # Ctrl-C is for the drill, which then ends everything in order.
-            )
+        self.run(name, [str(self._program), "agent", "-config", str(file)])
 
-    def _wait_for(self, what: str, condition: Callable[[], object]) -> None:
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
-            for name, agent in self.agents.items():
-                if agent.poll() is not None:
-                    log = (self.folder / f"{name}.log").read_text()
-                    raise DrillError(f"the agent {name} has ended:\n{log[-2000:]}")
-            with contextlib.suppress(requests.ConnectionError, DrillError):
-                if condition():
-                    return
-            time.sleep(0.5)
-        raise DrillError(f"Nomad must have {what} within {START_SECONDS:g} seconds")
+
+def is_true(condition: Callable[[], object]) -> bool:
+    """Return whether a condition holds. If a program cannot answer yet, the condition does not hold."""
+    with contextlib.suppress(requests.ConnectionError, DrillError):
+        return bool(condition())
+    return False
 
 
 @contextlib.contextmanager
-def running_cluster(program: Path, clients: Sequence[str]) -> Iterator[Cluster]:
+def running_cluster(program: Path, layout: Layout) -> Iterator[Cluster]:
     """Run a cluster within the block. At its end, kill every process that descends from this process."""
     leftovers.adopt_orphans()
     folder = Path(tempfile.mkdtemp(prefix="drill-nomad-")).resolve()
     try:
-        with socket.socket() as closed:
-            closed.bind((HOST, 0))
-            cluster = Cluster(program, folder, closed.getsockname()[1])
-            cluster.start(clients)
+        with reserved_ports() as ports:
+            cluster = Cluster(program, folder, layout, ports)
+            cluster.start()
             yield cluster
     finally:
         with leftovers.uninterrupted():
@@ -157,17 +174,28 @@ def running_cluster(program: Path, clients: Sequence[str]) -> Iterator[Cluster]:
             leftovers.remove_folder(folder)
 
 
-def _free_ports(agents: int) -> list[Ports]:
-    """Return different ports for so many agents."""
+@contextlib.contextmanager
+def reserved_ports() -> Iterator[Ports]:
+    """Provide ports that no other cluster of the drill takes within the block, even while their programs restart."""
+    count = len(Ports._fields)
     # These are below Nomad's dynamic ports and the kernel's ephemeral ports, so nothing takes them by chance.
-    free = filter(_is_free, range(16000, 20000))
-    return [Ports(next(free), next(free), next(free)) for _ in range(agents)]
+    for first in range(16000, 20000 - count, count):
+        ports = Ports(*range(first, first + count))
+        with socket.socket() as lock:
+            if _bind(lock, ports.closed) and all(map(_is_free, ports[1:])):
+                yield ports
+                return
+    raise DrillError(f"{count} ports in a row must be free between 16000 and 20000")
 
 
 def _is_free(port: int) -> bool:
     with socket.socket() as probe:
-        try:
-            probe.bind((HOST, port))
-        except OSError:
-            return False
+        return _bind(probe, port)
+
+
+def _bind(unbound: socket.socket, port: int) -> bool:
+    try:
+        unbound.bind((HOST, port))
+    except OSError:
+        return False
     return True

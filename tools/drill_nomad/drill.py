@@ -52,8 +52,11 @@ def run_drill(
     for number in range(BYSTANDERS):
         cluster.put("/v1/jobs", {"Job": service(Count=0) | {"ID": f"bystander-{number}"}})
     names = [incident.name for incident in incidents]
-    with watching(flags, names) as first, _threads(len(incidents)) as (pool, stop):
-        plays = [Play(each, Stage(each.name, each.clients, cluster, first, stop), flags) for each in incidents]
+    with watching(flags, names) as first, threads(len(incidents)) as (pool, stop):
+        plays = [
+            Play(each, Stage(each.name, each.clients, cluster, first.state_of, stop), first, flags)
+            for each in incidents
+        ]
         began = time.monotonic()
         running = {}
         # The incidents that take longest start first.
@@ -96,7 +99,7 @@ def _finish(phase: Phase, plays: Sequence[Play], second: Watch, on_end: Callable
 
 
 @contextlib.contextmanager
-def _threads(count: int) -> Iterator[tuple[ThreadPoolExecutor, threading.Event]]:
+def threads(count: int) -> Iterator[tuple[ThreadPoolExecutor, threading.Event]]:
     """Provide threads, and an event that tells them to stop at the end of the block."""
     stop = threading.Event()
     with ThreadPoolExecutor(count) as pool:

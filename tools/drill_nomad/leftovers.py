@@ -50,14 +50,26 @@ def kill_descendants() -> None:
         children = _children()
 
 
+def descendants(ancestor: int) -> list[int]:
+    """Return the processes that descend from a process, each after its parent."""
+    parents = _parents()
+    found = [ancestor]
+    for process in found:
+        found.extend(child for child, parent in parents.items() if parent == process)
+    return found[1:]
+
+
 def _children() -> list[int]:
-    children = []
+    return [child for child, parent in _parents().items() if parent == os.getpid()]
+
+
+def _parents() -> dict[int, int]:
+    parents = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # The process has just ended.
             _, _, after_name = (process / "stat").read_bytes().rpartition(b")")
-            if int(after_name.split()[1]) == os.getpid():
-                children.append(int(process.name))
-    return children
+            parents[int(process.name)] = int(after_name.split()[1])
+    return parents
 
 
 def remove_cgroups(allocation_ids: Iterable[str]) -> None:

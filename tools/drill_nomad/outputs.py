@@ -42,6 +42,11 @@ class Watch:
         self._jobs = jobs
         self._connection = HTTPConnection(process.url.removeprefix("http://"), timeout=PATIENCE)
 
+    def state_of(self, job: str) -> str:
+        """Return the state in the last answer of ``/health/jobs`` about a job, or an empty text."""
+        samples = self.probes[job]
+        return samples[-1].report.state if samples else ""
+
     def sample_until(self, stop: threading.Event) -> None:
         """Sample all outputs again and again."""
         try:
@@ -59,7 +64,7 @@ class Watch:
             self.metrics[job].append(Sample(time.monotonic(), from_metrics[job]))
         for job in self._jobs:
             answer = json.loads(self._get(f"/health/jobs?namespace=default&job={job}"))
-            self.probes[job].append(Sample(time.monotonic(), _report_in_json(answer)))
+            self.probes[job].append(Sample(time.monotonic(), report_in_json(answer)))
         if any(SECRET in line for line in list(self.process.log)):
             self.leaks.add("the log")
 
@@ -90,10 +95,10 @@ def watching(flags: Sequence[str], jobs: Sequence[str], env: Mapping[str, str] |
 def check_job(flags: Sequence[str], job: str) -> tuple[Report, str]:
     """Run ``check jobs`` about one job, and return its report and all that it has printed."""
     done = exporter.run("check", "jobs", "--json", "--namespace=default", f"--job={job}", *flags)
-    return _report_in_json(json.loads(done.stdout)), done.stdout + done.stderr
+    return report_in_json(json.loads(done.stdout)), done.stdout + done.stderr
 
 
-def _report_in_json(answer: Mapping[str, Any]) -> Report:
+def report_in_json(answer: Mapping[str, Any]) -> Report:
     details = answer["details"]
     return Report(
         state=details.get("state", answer["reason"]),

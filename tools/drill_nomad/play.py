@@ -30,7 +30,7 @@ _ONE_CHECK_AT_A_TIME = threading.Lock()
 class Play:
     """One incident in progress. ``misses`` says what has gone wrong so far."""
 
-    def __init__(self, incident: Incident, stage: Stage, flags: Sequence[str]) -> None:
+    def __init__(self, incident: Incident, stage: Stage, watch: Watch, flags: Sequence[str]) -> None:
         self.incident = incident
         self.stage = stage
         self.misses: list[str] = []
@@ -38,6 +38,7 @@ class Play:
         self.last_step = 0.0
         """When the last step was over. 0 if the steps could not be taken."""
         self.ended = 0.0
+        self._watch = watch
         self._flags = flags
 
     def prepare(self) -> None:
@@ -83,7 +84,7 @@ class Play:
         if self._note_miss("/health/jobs", self.samples(), deadline):
             return
         agreement = self.last_step + (self.seconds() or 0.0) + AGREEMENT_SECONDS
-        self._note_miss("/metrics", self._during(self.stage.watch.metrics[name]), max(deadline, agreement))
+        self._note_miss("/metrics", self._during(self._watch.metrics[name]), max(deadline, agreement))
         # A new exporter knows no job before its first read.
         samples = [each for each in self._during(late.probes[name]) if each.at > late.started + AGREEMENT_SECONDS]
         first_answer = samples[0].at if samples else 0.0
@@ -91,7 +92,7 @@ class Play:
 
     def samples(self) -> list[Sample]:
         """Return the answers of ``/health/jobs`` from the incident's first step to its end."""
-        return self._during(self.stage.watch.probes[self.incident.name])
+        return self._during(self._watch.probes[self.incident.name])
 
     def report(self) -> Report:
         """Return the last answer of ``/health/jobs`` during the incident."""

@@ -21,7 +21,7 @@ LAST_WORDS = "log of"
 
 PYTHON = shlex.quote(sys.executable) + " -S"
 
-WORK = "exec sleep 1200"
+WORK = "exec sleep 86400"
 IS_OK = '[ -e "$NOMAD_META_folder/ok" ]'
 UNTIL_BROKEN = f"while {IS_OK}; do sleep 2; done"
 CRASH_WHEN_BROKEN = f"{UNTIL_BROKEN}; exit 1"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -12,21 +13,26 @@ from typing import Any
 from urllib.parse import quote
 
 from tools.drill_nomad.cluster import Cluster, DrillError
-from tools.drill_nomad.outputs import READ_SECONDS, Watch
+from tools.drill_nomad.outputs import READ_SECONDS
 from tools.drill_nomad.specs import SECOND, SECRET, Spec, on, periodic
 
-STEP_SECONDS = 150.0
+STEP_SECONDS = 200.0
 """How long a step waits at most."""
 
 
 class Stage:
     """What the steps of one incident act on. The incident's job has the incident's ``name``."""
 
-    def __init__(self, name: str, clients: Sequence[str], cluster: Cluster, watch: Watch, stop: threading.Event):
+    def __init__(
+        self, name: str, clients: Sequence[str], cluster: Cluster, state_of: Callable[[str], str], stop: threading.Event
+    ) -> None:
         self.name = name
         self.clients = clients
         self.cluster = cluster
-        self.watch = watch
+        self.state_of = state_of
+        """Returns the state that the exporter reports for a job."""
+        self.subjects: set[str] = set()
+        """The jobs that the incident has submitted, and the agents that it has harmed."""
         self.current = name
         """The job, or its child that was launched or dispatched last."""
         self.folder = cluster.folder / "incidents" / name
@@ -42,9 +48,10 @@ class Stage:
         """Return the allocations of the current job."""
         return list(self.cluster.get(self.path("/allocations")))
 
-    def node_path(self, rest: str) -> str:
-        """Return a path of Nomad's API about the last of the incident's clients."""
-        [node_id] = [node["ID"] for node in self.cluster.get("/v1/nodes") if node["Name"] == self.clients[-1]]
+    def node_path(self, rest: str, client: str = "") -> str:
+        """Return a path of Nomad's API about a client, by default the last of the incident's clients."""
+        name = client or self.clients[-1]
+        [node_id] = [node["ID"] for node in self.cluster.get("/v1/nodes") if node["Name"] == name]
         return f"/v1/node/{node_id}{rest}"
 
     def pause(self, seconds: float) -> None:
@@ -68,9 +75,10 @@ def submit(spec: Spec, suffix: str = "") -> Step:
     """Return the step that submits the incident's job, or with a ``suffix`` another job on the same clients."""
 
     def step(stage: Stage) -> None:
-        meta = {"incident": stage.name, "folder": str(stage.folder), "closed_port": str(stage.cluster.closed_port)}
-        own_fields = {"ID": stage.name + suffix, "Meta": meta, "Constraints": on(*stage.clients)}
-        stage.cluster.put("/v1/jobs", {"Job": own_fields | spec})
+        meta = {"incident": stage.name, "folder": str(stage.folder), "closed_port": str(stage.cluster.ports.closed)}
+        own_fields = {"ID": stage.name + suffix, "Constraints": on(*stage.clients)}
+        stage.subjects.add(stage.name + suffix)
+        stage.cluster.put("/v1/jobs", {"Job": own_fields | spec | {"Meta": meta | spec.get("Meta", {})}})
 
     return step
 
@@ -140,7 +148,7 @@ def make_ineligible(stage: Stage) -> None:
 
 def kill_client(stage: Stage) -> None:
     """Kill the agent of the incident's last client, and wait until the server has noticed."""
-    stage.cluster.agents[stage.clients[-1]].kill()
+    stage.cluster.programs[stage.clients[-1]].stop(signal.SIGKILL)
     path = stage.node_path("")
     stage.wait_until("the client is missed", lambda: stage.cluster.get(path)["Status"] != "ready")
 
@@ -207,8 +215,7 @@ def until_reported(state: str) -> Step:
     """Return the step that waits until the exporter reports this state, and has read the job once more."""
 
     def step(stage: Stage) -> None:
-        samples = stage.watch.probes[stage.name]
-        stage.wait_until(f"the exporter says {state}", lambda: samples and samples[-1].report.state == state)
+        stage.wait_until(f"the exporter says {state}", lambda: stage.state_of(stage.name) == state)
         stage.pause(READ_SECONDS)
 
     return step

@@ -1,0 +1,186 @@
+"""Play scenarios side by side, each in a process of its own with its own cluster and monitoring."""
+
+from __future__ import annotations
+
+import contextlib
+import multiprocessing
+import os
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
+from pathlib import Path
+from typing import NamedTuple
+
+from tools.drill_nomad import leftovers
+from tools.drill_nomad.agents import Layout
+from tools.drill_nomad.alerts.monitoring import SCRAPE_SECONDS, Monitoring, Programs
+from tools.drill_nomad.alerts.notifications import Notification, find_misses, share_out
+from tools.drill_nomad.alerts.scenario import AlertIncident, Scenario
+from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
+from tools.drill_nomad.alerts.table import Result, format_results
+from tools.drill_nomad.alerts.timeline import Timeline
+from tools.drill_nomad.cluster import Cluster, DrillError, running_cluster, version_of
+from tools.drill_nomad.drill import threads
+from tools.drill_nomad.specs import SECRET
+from tools.drill_nomad.steps import Stage, Step
+
+TABLE = "notifications.md"
+
+STAGGER_SECONDS = 8.0
+"""The pause between the starts of two clusters, which spreads the load."""
+
+SAMPLE_SECONDS = 10.0
+
+WARM_UP_SECONDS = 2.5 * SCRAPE_SECONDS
+"""How long Prometheus sees a healthy cluster: it finds the agents, and scrapes each twice."""
+
+_MISSED = 3
+"""The exit code of a scenario's process after a miss. Python itself uses 1, for an exception."""
+
+
+class Options(NamedTuple):
+    """What all scenarios have in common."""
+
+    nomad: Path
+    programs: Programs
+    least_seconds: float
+    """Each scenario is watched for at least so long."""
+    evidence: Path | None
+
+
+def play_side_by_side(scenarios: Sequence[Scenario], options: Options) -> bool:
+    """Play the scenarios, print and save their tables, and return whether every expectation was met."""
+    minutes = max(options.least_seconds / 60, *(scenario.minutes for scenario in scenarios))
+    print(f"Playing {len(scenarios)} scenarios on {options.nomad}, for up to {minutes:g} minutes.\n", flush=True)
+    if options.evidence:
+        (options.evidence / TABLE).write_text("")
+    # A cluster ends by killing all that descends from its process.
+    context = multiprocessing.get_context("fork")
+    processes = [context.Process(target=_main, args=(each, options), name=each.name) for each in scenarios]
+    try:
+        for process in processes:
+            process.start()
+            time.sleep(STAGGER_SECONDS)
+        for process in processes:
+            process.join()
+    finally:
+        with leftovers.uninterrupted():
+            for child in multiprocessing.active_children():
+                child.terminate()
+                child.join()
+    unplayed = [process.name for process in processes if process.exitcode not in (0, _MISSED)]
+    passed = sum(process.exitcode == 0 for process in processes)
+    print(f"{passed} of {len(processes)} scenarios were notified as expected.")
+    if unplayed:
+        raise DrillError(f"these scenarios were not played to their end: {', '.join(unplayed)}")
+    return passed == len(processes)
+
+
+def _main(scenario: Scenario, options: Options) -> None:
+    os.setpgrp()  # Ctrl-C is for the parent. A second signal would interrupt the clean-up.
+    try:
+        is_passed = _play(scenario, options)
+    except DrillError as error:
+        sys.exit(f"The scenario {scenario.name} cannot run: {error}")
+    except KeyboardInterrupt:
+        sys.exit(1)
+    sys.exit(0 if is_passed else _MISSED)
+
+
+def _play(scenario: Scenario, options: Options) -> bool:
+    version = version_of(options.nomad)
+    incidents = [each for each in scenario.incidents if each.min_version <= version]
+    for each in scenario.incidents:
+        if each not in incidents:
+            print("Left out: {} needs Nomad {}.{}.".format(each.name, *each.min_version), flush=True)
+    clients = sorted({*scenario.other_clients, *(client for each in incidents for client in each.clients)})
+    layout = Layout(clients, scenario.servers, scenario.docker_clients, is_like_production=True)
+    seconds = max(60 * scenario.minutes, options.least_seconds)
+
+    with running_cluster(options.nomad, layout) as cluster, _timeline(scenario, cluster, options) as timeline:
+        monitoring = Monitoring(cluster, options.programs, scenario.critical_jobs)
+        results = _watch(incidents, cluster, monitoring, timeline, seconds)
+        table = format_results(scenario.name, results, seconds, timeline.loads)
+        print(table, end="", flush=True)
+        if options.evidence:
+            with (options.evidence / TABLE).open("a") as stream:
+                stream.write(table)
+    return not any(result.misses for result in results)
+
+
+@contextlib.contextmanager
+def _timeline(scenario: Scenario, cluster: Cluster, options: Options) -> Iterator[Timeline]:
+    """Provide the scenario's timeline, and put all logs beside it at the end of the block."""
+    folder = (options.evidence or cluster.folder) / scenario.name
+    folder.mkdir(exist_ok=True)
+    try:
+        yield Timeline(folder / "timeline.txt")
+    finally:
+        for program in cluster.programs.values():
+            shutil.copy(program.log, folder)
+
+
+def _watch(
+    incidents: Sequence[AlertIncident], cluster: Cluster, monitoring: Monitoring, timeline: Timeline, seconds: float
+) -> list[Result]:
+    notifications: list[Notification] = []
+    with (
+        serving(cluster.ports.inbox, inbox(notifications, timeline.note)),
+        serving(cluster.ports.docker, docker_daemon(cluster.folder)),
+        threads(len(incidents)) as (pool, stop),
+    ):
+        monitoring.start_exporter()
+        stages = [Stage(each.name, each.clients, cluster, monitoring.state_of, stop) for each in incidents]
+        plays = list(zip(incidents, stages, strict=True))
+        for future in [pool.submit(_take, incident.before, stage) for incident, stage in plays]:
+            future.result()
+        monitoring.start_alerting()
+        time.sleep(WARM_UP_SECONDS)
+
+        timeline.note("the incidents begin")
+        end = time.monotonic() + seconds
+        futures = [pool.submit(_perform, incident, stage, timeline.note) for incident, stage in plays]
+        while time.monotonic() < end or not all(future.done() for future in futures):
+            cluster.check_programs()
+            _raise_first_error(futures)
+            timeline.sample(problem=monitoring.problems, alert=monitoring.alerts)
+            time.sleep(SAMPLE_SECONDS)
+        timeline.note("the scenario ends")
+
+    shares = share_out(notifications, [stage.subjects for stage in stages])
+    return [
+        _judge(each, future.result(), share) for each, future, share in zip(incidents, futures, shares, strict=True)
+    ]
+
+
+def _raise_first_error(futures: Sequence[Future[float]]) -> None:
+    for future in futures:
+        if future.done():
+            future.result()
+
+
+def _perform(incident: AlertIncident, stage: Stage, note: Callable[[str], None]) -> float:
+    """Take the steps of an incident, and return when its fault has begun."""
+    _take(incident.steps, stage)
+    began = time.monotonic()
+    note(f"{incident.name} has begun")
+    _take(incident.after, stage)
+    return began
+
+
+def _take(steps: Sequence[Step], stage: Stage) -> None:
+    try:
+        for step in steps:
+            step(stage)
+    except (DrillError, OSError, subprocess.TimeoutExpired) as error:
+        raise DrillError(f"{stage.name}: {error}") from error
+
+
+def _judge(incident: AlertIncident, began: float, notifications: Sequence[Notification]) -> Result:
+    misses = find_misses(incident.told, notifications, began)
+    if SECRET in repr(notifications):
+        misses.append("a notification shows the secret")
+    return Result(incident.name, began, notifications, misses)

@@ -1,0 +1,46 @@
+"""A scenario as a value."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from tools.drill_nomad.agents import Version
+from tools.drill_nomad.alerts.notifications import Told
+from tools.drill_nomad.steps import Step
+
+THREE_SERVERS = ("server-1", "server-2", "server-3")
+
+
+@dataclass(frozen=True, slots=True)
+class AlertIncident:
+    """Something that happens to a cluster, and who must be told."""
+
+    name: str
+    told: Told
+    steps: tuple[Step, ...] = ()
+    """The fault begins when the last of these steps is over."""
+    before: tuple[Step, ...] = ()
+    """The steps that prepare the incident. They are taken before Prometheus starts."""
+    after: tuple[Step, ...] = ()
+    """The steps that are taken while the fault lasts."""
+    clients: tuple[str, ...] = ("shared",)
+    """The clients on which the jobs may run. An incident that harms a client has the last of them for itself."""
+    min_version: Version = (1, 4)
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """Incidents that happen side by side on a cluster of their own.
+
+    A notification belongs to the incidents whose jobs or agents it is about, and otherwise to the last incident.
+    """
+
+    name: str
+    incidents: tuple[AlertIncident, ...]
+    minutes: float = 15.0
+    """How long the notifications are watched. A second notification may wait for ``group_interval`` or a slow rule."""
+    servers: tuple[str, ...] = ("server",)
+    other_clients: tuple[str, ...] = ()
+    """The clients that no incident uses."""
+    docker_clients: tuple[str, ...] = ()
+    critical_jobs: tuple[str, ...] = ()
