@@ -274,7 +274,7 @@ groups:
               max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
           )
         for: 0s
-        keep_firing_for: 5m
+        keep_firing_for: 7m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -317,7 +317,8 @@ groups:
 
       # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
       # An election in a wide-area cluster takes up to half a minute.
-      # This alert and NomadQuorumLost must outlast the alerts that they inhibit, which would be sent after the repair.
+      # An inhibited alert that outlasts its inhibition is sent after the repair. So this alert ends two minutes before
+      # NomadQuorumLost, and two minutes after NomadClientsNotReady.
       - alert: NomadNoLeader
         expr: |
           nomad:cluster_has_leader:best == 0

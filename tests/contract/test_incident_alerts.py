@@ -43,7 +43,7 @@ class Course(NamedTuple):
 
 
 COURSES = {
-    "quorum-lost": Course(10, 5, ("NomadAgentNotLive",)),
+    "quorum-lost": Course(10, 7, ("NomadAgentNotLive",)),
     "leader-killed": Course(23, 6),
     "follower-cut-off": Course(17, 6, ("NomadServerFailed",)),
     "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
@@ -52,7 +52,7 @@ COURSES = {
     "client-unreachable": Course(13, 6),
     "driver-unhealthy": Course(5, 5),
     "token-revoked": Course(12, 2),
-    "region-lost": Course(7, 7, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
+    "region-lost": Course(7, 9, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
     "gossip-encryption-off": Course(3, 2, ("NomadLeaderContactLost",)),
     "unstable-network": Course(9, 40),
     "server-overloaded": Course(17, 5),

@@ -12,6 +12,7 @@ from itertools import chain
 import pytest
 import yaml
 
+from nomad_exporter.base.durations import seconds
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
@@ -401,6 +402,16 @@ def test_no_group_exceeds_the_default_limit_of_mimir(file) -> None:
 def test_restart_of_prometheus_outlasts_no_wait() -> None:
     """Prometheus restores only waits of ten minutes or more, and Alertmanager keeps an alert for four minutes."""
     assert {alert: minutes for alert, minutes in HOLDS.items() if 2 < minutes < 10} == {}
+
+
+@pytest.mark.parametrize(
+    ("cause", "effect"), [("NomadQuorumLost", "NomadNoLeader"), ("NomadNoLeader", "NomadClientsNotReady")]
+)
+def test_critical_alert_outlasts_the_critical_alert_that_it_inhibits(cause, effect) -> None:
+    """The effect ends a little later than its cause, and would page somebody after the repair."""
+    critical = {alert["alert"]: alert for alert in load_alerts() if alert["labels"]["severity"] == CRITICAL}
+
+    assert seconds(critical[cause]["keep_firing_for"]) >= seconds(critical[effect]["keep_firing_for"]) + 120
 
 
 def test_every_alert_is_marked_as_ours() -> None:
