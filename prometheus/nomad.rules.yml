@@ -35,8 +35,9 @@
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
-  # Who is monitored, and who does not respond.
-  - name: nomad
+  # Who is monitored. That changes slowly, and these rules are the dearest in a large fleet.
+  - name: nomad-identities
+    interval: 1m
     rules:
       # Agents that have not told their exporter who they are, such as those that were dead when the exporter started.
       - record: nomad:agent_without_info:instance
@@ -102,6 +103,9 @@ groups:
         expr: |
           nomad:agent_info:instance * on (job, instance) group_left (exporter) nomad:exporter_info:view
 
+  # Who does not respond.
+  - name: nomad
+    rules:
       # If several exporters monitor an agent, the exporter that sees no fault is right.
       - record: nomad:agent_ready:best
         expr: |
