@@ -83,7 +83,7 @@ def _main(scenario: Scenario, options: Options) -> None:
     os.setpgrp()  # Ctrl-C is for the parent. A second signal would interrupt the clean-up.
     try:
         is_passed = _play(scenario, options)
-    except DrillError as error:
+    except (DrillError, OSError, subprocess.TimeoutExpired) as error:
         sys.exit(f"The scenario {scenario.name} cannot run: {error}")
     except KeyboardInterrupt:
         sys.exit(1)
