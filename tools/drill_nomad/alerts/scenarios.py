@@ -201,7 +201,7 @@ NO_LEADER = Scenario(
         ),
         AlertIncident("quorum-lost", Told({PAGER: ("no quorum",)}, is_mended=True), steps=(_UNTIL_JOBS_ARE_NOTIFIED,)),
     ),
-    minutes=17,
+    minutes=19,  # The alerts about the quorum end during this time.
     servers=THREE_SERVERS,
 )
 
