@@ -834,6 +834,7 @@ groups:
 
       # One exporter cannot know whether another reaches the agent, or that an exporter has vanished with its agent. So
       # the records above say who does not respond, and the problem says when the wait for a reboot is over.
+      # Discovery drops a dead server that gossip lists as left. Its alert then lasts while the region lacks a voter.
       - alert: NomadAgentNotLive
         expr: |
           max by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
@@ -851,6 +852,11 @@ groups:
             or nomad:agent_gone:timestamp offset 2m
             or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
           )
+          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            ALERTS{alertname="NomadAgentNotLive", alertstate="firing", nomad_fault="servers"}
+          )
+            and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count < nomad:cluster_voters_expected:best
+            unless on (job, nomad_cluster, agent) nomad:agent_info:view{role!="client"}
         for: 0s
         keep_firing_for: 3m
         labels:

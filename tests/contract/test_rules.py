@@ -262,6 +262,14 @@ WHOLE = [
         {minute: {("NomadAgentNotLive", WARNING): 1} for minute in range(16, 40)},
     ),
     RuleTest(
+        "dead server that discovery has dropped is missed until its voter is replaced",
+        changed(
+            ended(incident(NOT_LIVE), START + 2, "agent=.s3"),
+            ("nomad_cluster_voters.*health=.healthy", [(2, 14), (3, 60)]),
+        ),
+        {**dict.fromkeys(range(6, 20), NOT_LIVE.firing), 24: {}},
+    ),
+    RuleTest(
         "start of Prometheus raises nothing",
         begun(changed(healthy(), flat("leader_(changes|losses)_total", 50), start=0), 10),
         {12: {}, 20: {}, 40: {}},
