@@ -210,7 +210,8 @@ RESTARTS = Scenario(
     (
         *_LASTING_FAULTS,
         _IDLE_CLIENT_DIES,
-        _SERVER_DIES,
+        # The server may be the leader, which the other incidents need for their first steps.
+        replace(_SERVER_DIES, steps=(pause(10), *_SERVER_DIES.steps)),
         AlertIncident(
             "monitoring-restarts",
             Told(),
