@@ -50,6 +50,9 @@ _OVERRULED = (
     (_of_kinds(*_OUTAGES), CLUSTER, 'nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1'),
     (_of_kinds(Kind.NO_TOLERANCE), CLUSTER, 'nomad_cluster_state{state=~"ok|degraded"} == 1'),
     (_of_kinds(Kind.CLUSTER_DEGRADED), CLUSTER, 'nomad_cluster_state{state="ok"} == 1'),
+    (_of_kinds(Kind.CLUSTER_UNKNOWN), CLUSTER, 'nomad_cluster_state{state!="unknown"} == 1'),
+    (_of_kinds(Kind.NODES_UNREAD), CLUSTER, "nomad_cluster_nodes"),
+    (_of_kinds(Kind.JOBS_UNREAD), CLUSTER, "nomad_cluster_jobs"),
     # Otherwise, the worse view counts.
     (_problems('nomad_job!=""', 'kind!="job_down"'), JOB, _of_kinds(Kind.JOB_DOWN)),
     (_problems('confirmed="false"'), f"{_SUBJECT}, kind", _problems('confirmed="true"')),
