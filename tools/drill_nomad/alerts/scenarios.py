@@ -187,6 +187,7 @@ DEAD_SERVER = Scenario(
 )
 
 _UNTIL_JOBS_ARE_NOTIFIED = pause(200)
+_UNTIL_CLIENT_IS_MISSED = 45
 
 NO_LEADER = Scenario(
     "no-leader",
@@ -210,17 +211,17 @@ RESTARTS = Scenario(
     (
         *_LASTING_FAULTS,
         _IDLE_CLIENT_DIES,
-        # The server may be the leader, which the other incidents need for their first steps.
-        replace(_SERVER_DIES, steps=(pause(10), *_SERVER_DIES.steps)),
+        # The server may be the leader. A new leader would notice the dead client only after five minutes.
+        replace(_SERVER_DIES, steps=(pause(_UNTIL_CLIENT_IS_MISSED), *_SERVER_DIES.steps)),
         AlertIncident(
             "monitoring-restarts",
             Told(),
-            steps=(pause(REBOOT_OR_FAULT_SECONDS),),
+            steps=(pause(_UNTIL_CLIENT_IS_MISSED + REBOOT_OR_FAULT_SECONDS),),
             # Each program is away for long enough to miss a scrape.
             after=(reboot("prometheus", 35), pause(150), reboot("exporter", 35)),
         ),
     ),
-    minutes=17,
+    minutes=18,
     servers=THREE_SERVERS,
     other_clients=_SPARE_CLIENTS[:2],
 )
