@@ -101,9 +101,7 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
 def _title(problem: Problem, *, is_first: bool = True) -> str:
     region = problem.region
     place = region.cluster if region.name == UNKNOWN_REGION else region.full_name
-    template = problem.kind.value.of_one
-    if is_first:
-        template = template[0].upper() + template[1:]  # Done before a name is filled in, which must keep its case.
+    template = problem.kind.value.template(is_plural=False, is_first=is_first)
     return template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
 
 

@@ -39,7 +39,6 @@ _BY_STATE: Mapping[JobState, float] = {
     JobState.FAILED: SECOND_READ,
     JobState.INTERRUPTED: SECOND_READ,
     JobState.OVERDUE: REPLACEMENT,
-    JobState.NOT_RUNNING: REPLACEMENT,
     JobState.DISCONNECTED: REPAIR,
     JobState.PARTLY_RUNNING: REPAIR,
     JobState.RUN_HANGS: REPAIR,

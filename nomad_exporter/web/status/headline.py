@@ -65,14 +65,8 @@ def _likeness(problem: Problem) -> tuple[object, ...]:
 
 def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: bool = True) -> str:
     """Return the title of some problems of one kind. ``is_first`` says that the title begins a sentence."""
-    row = problems[0].kind.value
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
-    template = row.of_one
-    if len(subjects) > 1 and row.of_several:
-        template = row.of_several
-    if is_first:
-        template = template[0].upper() + template[1:]  # Done before a name is filled in, which must keep its case.
-
+    template = problems[0].kind.value.template(is_plural=len(subjects) > 1, is_first=is_first)
     regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
     return template.format(
         names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),
