@@ -1,6 +1,7 @@
 """Confirmation: which problems normal work cannot explain, so that somebody should be notified.
 
-A server that reboots is a problem, too, and the status page shows it at once. Only the wait tells it from a dead one.
+The status page shows every problem at once, even a server that only reboots. Such a server looks like a dead server,
+so its problem is confirmed only if it lasts longer than a reboot.
 """
 
 from __future__ import annotations
@@ -75,7 +76,7 @@ def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> 
         if problem.severity is Severity.NOTICE or not (problem.about.node or problem.about.job):
             continue
         fault = fault_of(problem)
-        # Everything that a restarted exporter finds seems to have begun at its start.
+        # A restarted exporter dates all problems at its own start, so only exact starts are compared.
         if fault in _SHARED_FAULTS and problem.since and problem.since.is_exact:
             starts[problem.region, fault][problem.key] = problem.since.time
 

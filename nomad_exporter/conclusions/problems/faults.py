@@ -73,6 +73,6 @@ def _of_job(judged: JudgedJob) -> Fault:
     """Return what the job's own evidence shows. That holds even if the nodes are not monitored."""
     cause = judged.verdict.cause
     if cause is Cause.STOPPED and judged.verdict.state is JobState.UNPLACEABLE:
-        # A drain is no fault. What keeps the allocations from moving is.
+        # A drain is normal work, so the fault is whatever keeps Nomad from placing the allocations elsewhere.
         cause = next((placement_cause(group) for group in judged.job.groups if group.queued), cause)
     return _OF_CAUSES.get(cause, Fault.JOB)

@@ -1,4 +1,4 @@
-"""Findings: the problems as they are exported, with what an alert needs to decide, to group and to tell."""
+"""Findings: the problems that ``/metrics`` exports, each with the labels and the texts that its alert needs."""
 
 from __future__ import annotations
 
@@ -18,21 +18,21 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from nomad_exporter.reports.remedy import Remedy
 
 MAX_JOBS = 20
-"""How many of the jobs that a problem affects its summary names. The others are only counted."""
+"""The maximum number of affected jobs that a summary names. Further jobs are only counted."""
 
 MAX_NAME_LENGTH = 100
 """The maximum length of a name in a summary."""
 
 
 class Finding(NamedTuple):
-    """A problem that is wrong enough to be exported."""
+    """A problem that gets a series in ``/metrics``."""
 
     problem: Problem
     """It has a start, and is either confirmed or not."""
 
     fault: Fault
     is_urgent: bool
-    """Whether somebody must act now. Only the user knows for which jobs that is so."""
+    """Whether somebody must act now. For a job, that requires ``--verdict.critical-jobs`` to select the job."""
 
     summary: str
     """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""

@@ -146,7 +146,7 @@ def _find_kind(judged: JudgedJob) -> Kind:
     if judged.has_stayed_down:
         return Kind.JOB_DOWN
     has_failing_task = verdict.trouble is not None and bool(verdict.trouble.task)
-    # A failing task has made the job degraded long before Nomad gives up the deployment.
+    # A job with a failing task was already reported as degraded, and keeps that kind when its deployment fails later.
     if verdict.condition is Condition.DEGRADED and not has_failing_task:
         return _BROKEN_DEPLOYMENTS.get(verdict.state, Kind.JOB_DEGRADED)
     if verdict.condition is not Condition.FAULTY:

@@ -1,4 +1,4 @@
-"""Patience: how long a job must be broken until normal work cannot explain that. The evidence decides."""
+"""How long a job must be broken before the exporter confirms its problem. The wait depends on the job's state."""
 
 from __future__ import annotations
 
@@ -10,22 +10,26 @@ from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase
 
-# Each time is a little shorter than a number of default intervals, so that a read that comes early still counts.
+# Jobs are read every 30 seconds by default. Most waits are five seconds shorter than a multiple of that interval, so
+# that a read which comes slightly early still confirms the problem.
 
 SECOND_READ = 25.0
-"""The seconds for a state that is certain. One read is not enough, because its requests see different moments."""
+"""The wait for a state that proves a fault. One read is not enough, because the job can change between its requests."""
 
 REPLACEMENT = 55.0
-"""The seconds for an outage. Nomad first replaces a failed allocation after 30 seconds."""
+"""The wait for a job that is down. Nomad first replaces a failed allocation after 30 seconds."""
 
 REPAIR = 265.0
 """The seconds in which Nomad, or an autoscaler that adds a client, usually brings back a missing allocation."""
 
 SLOW_START = 565.0
-"""The seconds for a start, or for a wait in the queue. Nomad's default ``progress_deadline`` is ten minutes."""
+"""The wait for a job that is starting or queued. Nomad's default ``progress_deadline`` is ten minutes."""
 
 LOOP = 105.0
-"""The seconds from the first failure of a crash loop. If a task fails twice and then runs, its loop ends sooner."""
+"""The wait for a crash loop, counted from its first failure.
+
+If a task fails twice and then keeps running, its loop ends before this wait is over.
+"""
 
 _LASTING_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
 
@@ -43,9 +47,9 @@ _BY_STATE: Mapping[JobState, float] = {
     JobState.PARTLY_RUNNING: REPAIR,
     JobState.RUN_HANGS: REPAIR,
     JobState.STARTING: SLOW_START,
-    JobState.CRASH_LOOPING: SLOW_START,  # Only of batch work, whose retries end with a result.
+    JobState.CRASH_LOOPING: SLOW_START,  # Only batch jobs and runs get here. Their retries may still succeed.
 }
-"""The patience with the states that need no closer look. A state such as ``replacing`` is never confirmed."""
+"""The waits that depend only on the state. A state that has no wait, such as ``replacing``, is never confirmed."""
 
 _WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0, Cause.PRESTART_WAITING: 145.0}
 """What is added to ``START_PATIENCE``. A prestart task may migrate a database, so it gets about five minutes in all."""
@@ -81,7 +85,7 @@ def _is_lasting_loop(judged: JudgedJob, read_at: float, now: float) -> bool:
     if trouble is None:
         return False
     if trouble.phase is Phase.RUNNING:
-        # The read has told until when the loop lasts at least, so there is no need to wait for the next read.
+        # The loop cannot end before ``loop_until``, so it can be confirmed without waiting for the next read.
         return min(now, trouble.loop_until) - judged.first_failure >= LOOP
     return read_at - judged.first_failure >= REPLACEMENT
 
