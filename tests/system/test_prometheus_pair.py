@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import time
 from collections.abc import Iterator
 
@@ -29,6 +30,11 @@ ROWS_OF_JOINS = (3, 9, 3, 4)
 """How many rows each join has for one exporter: three servers, of which each knows three members."""
 
 
+def rules_without_intervals() -> str:
+    """Return the rules for production without the intervals of their groups, of which some are minutes long."""
+    return re.sub(r"^ +interval: .*\n", "", production_rules(), flags=re.MULTILINE)
+
+
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     require_tool("prometheus")  # Skip the tests before any agent is started.
@@ -42,7 +48,8 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]
         file = folder / "fleet.yml"
         file.write_text(json.dumps({"agents": agents}))
         pair = [stack.enter_context(running("--config.file", str(file), *POLL_ONCE)) for _ in range(2)]
-        started = stack.enter_context(scraping([exporter.url for exporter in pair], folder, production_rules()))
+        exporter_urls = [exporter.url for exporter in pair]
+        started = stack.enter_context(scraping(exporter_urls, folder, rules_without_intervals()))
         eventually(lambda: len(started.query("nomad_agent_member_info")) == 2 * 3 * 3)
         yield started
 
@@ -80,12 +87,17 @@ def test_join_has_its_rows_for_each_exporter(prometheus: Prometheus, at: float, 
     assert [number for (number,) in prometheus.query(per_exporter, at=at)] == [rows, rows]
 
 
+@pytest.mark.usefixtures("at")
 def test_rules_have_no_ambiguous_match(prometheus: Prometheus) -> None:
     """A rule whose match is ambiguous silently stops."""
 
     def rules() -> list[dict[str, str]]:
         return [rule for group in prometheus.get("rules")["groups"] for rule in group["rules"]]
 
-    eventually(lambda: all(rule["health"] != "unknown" for rule in rules()))
+    def have_all_been_evaluated_since(earlier: list[dict[str, str]]) -> bool:
+        return all(new["lastEvaluation"] != old["lastEvaluation"] for new, old in zip(rules(), earlier, strict=True))
+
+    with_both_exporters_scraped = rules()
+    eventually(lambda: have_all_been_evaluated_since(with_both_exporters_scraped))
 
     assert [(rule["name"], rule["lastError"]) for rule in rules() if rule["health"] != "ok"] == []
