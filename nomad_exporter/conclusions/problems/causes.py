@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.conclusions.problems.kinds import OUTAGES, Kind
 from nomad_exporter.conclusions.problems.of_scheduler import last_backlog
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
@@ -59,8 +59,6 @@ class _Suspects:
         return next(cluster for cluster in self.situation.clusters if cluster.key == problem.region)
 
 
-_OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
-
 _REASONS_WITHOUT_LEADER = (
     VerdictReason.NO_LEADER,
     VerdictReason.LEADER_UNREACHABLE,
@@ -109,7 +107,7 @@ def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
     """Return the outage of a region in which no server reaches a leader, so that no nodes or jobs can be read."""
     if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
         return None
-    outage = suspects.find(_OUTAGES, problem.region)
+    outage = suspects.find(OUTAGES, problem.region)
     if outage is None or suspects.cluster_of(outage).has_leader:
         return None
     return outage
@@ -186,7 +184,7 @@ _BROKEN_JOBS = frozenset(
 )
 
 _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
-    (frozenset({*_OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
+    (frozenset({*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
     (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
     (_BROKEN_JOBS, _node_of_lost_allocation),

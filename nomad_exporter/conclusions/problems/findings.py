@@ -11,7 +11,7 @@ from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.conclusions.problems.confirmation import confirm
 from nomad_exporter.conclusions.problems.faults import Fault, fault_of
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem, ProblemKey
+from nomad_exporter.conclusions.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
@@ -19,9 +19,6 @@ from nomad_exporter.reports.remedy import Remedy
 
 MAX_JOBS = 20
 """The maximum number of affected jobs that a summary names. Further jobs are only counted."""
-
-MAX_NAME_LENGTH = 100
-"""The maximum length of a name in a summary."""
 
 
 class Finding(NamedTuple):

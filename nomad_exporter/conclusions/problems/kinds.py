@@ -132,5 +132,8 @@ class Kind(Enum):
         return self.name.lower()
 
 
+OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
+"""The kinds in which a region has no leader that works."""
+
 NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED)
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

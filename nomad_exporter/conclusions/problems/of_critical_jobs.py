@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind
-from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_read
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.all_jobs import is_selected
-from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
+from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
@@ -47,22 +46,16 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
         found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
         if not found and is_all_read:
             missing = _problem(first_entry.region, about, key, _MISSING, since=None)
-            yield from _as_read(missing, [entry for entry, _ in read], situation.now)
+            yield from as_read(missing, [entry for entry, _ in read], situation.now)
         for entry, judged in found:
             details = _DETAILS.get(judged.verdict.state)
             if details:
                 stopped = _problem(entry.region, about._replace(job=judged), key, details, _stopped_since(judged))
-                yield from _as_read(stopped, [entry], situation.now)
+                yield from as_read(stopped, [entry], situation.now)
 
 
 def _named_jobs(patterns: Iterable[str]) -> list[JobKey]:
     return [JobKey(*pattern.split("/", 1)) for pattern in patterns if not _WILDCARD.search(pattern)]
-
-
-def _as_read(problem: Problem, evidence: Iterable[RegionJobs], now: Instant) -> Iterable[Problem]:
-    """Return the problem, as last seen if one of the reads that show it is out of date."""
-    outdated = [entry.read_at(now) for entry in evidence if entry.outdated]
-    return as_last_seen([problem], min(outdated)) if outdated else [problem]
 
 
 def _stopped_since(judged: JudgedJob) -> Since:

@@ -6,9 +6,8 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list, truncate
-from nomad_exporter.conclusions.problems.findings import MAX_NAME_LENGTH
 from nomad_exporter.conclusions.problems.kinds import Kind
-from nomad_exporter.conclusions.problems.problem import Problem, Since, as_last_seen
+from nomad_exporter.conclusions.problems.problem import MAX_NAME_LENGTH, Problem, Since, as_read
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.model import EVALUATIONS_LIMIT, Backlog
@@ -60,9 +59,8 @@ def problems_of_scheduler(situation: Situation) -> Iterator[Problem]:
         backlog = last_backlog(entry)
         if backlog is None:
             continue
-        read_at = entry.read_at(situation.now)
-        problem = _problem(entry.region, backlog, read_at)
-        yield from as_last_seen([problem], read_at) if entry.outdated else [problem]
+        problem = _problem(entry.region, backlog, entry.read_at(situation.now))
+        yield from as_read(problem, [entry], situation.now)
 
 
 def last_backlog(entry: RegionJobs) -> Backlog | None:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.timeline import Timeline
+from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nodes.read.node import Node
@@ -16,6 +17,9 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import VerdictReason
+
+MAX_NAME_LENGTH = 100
+"""The maximum length of a name in a notification."""
 
 _OUTDATED = "This was last seen in a read that is out of date."
 
@@ -132,3 +136,9 @@ def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Proble
                 details=f"{problem.details} {_OUTDATED}".lstrip(),
                 last_seen=read_at,
             )
+
+
+def as_read(problem: Problem, evidence: Iterable[RegionJobs], now: Instant) -> Iterable[Problem]:
+    """Return the problem, marked as last seen if one of the reads of jobs that show it is out of date."""
+    outdated = [entry.read_at(now) for entry in evidence if entry.outdated]
+    return as_last_seen([problem], min(outdated)) if outdated else [problem]

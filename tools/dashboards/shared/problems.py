@@ -10,7 +10,7 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.conclusions.problems.kinds import Kind, Severity
+from nomad_exporter.conclusions.problems.kinds import OUTAGES, Kind, Severity
 from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tools.dashboards.links import cell, row_link
@@ -40,14 +40,12 @@ def _of_kinds(*kinds: Kind) -> str:
 
 _OF_JOBS = _problems('nomad_job!=""')
 
-_OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
-
 # One row for each problem
 
 _OVERRULED = (
     # One exporter may be cut off, so the best evidence about agents and clusters counts, as in the alerting rules.
     (_problems('kind=~"(agent|client)_.+"'), AGENT, "nomad_agent_ready == 1"),
-    (_of_kinds(*_OUTAGES), CLUSTER, 'nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1'),
+    (_of_kinds(*OUTAGES), CLUSTER, 'nomad_cluster_state{state=~"ok|degraded|no_tolerance"} == 1'),
     (_of_kinds(Kind.NO_TOLERANCE), CLUSTER, 'nomad_cluster_state{state=~"ok|degraded"} == 1'),
     (_of_kinds(Kind.CLUSTER_DEGRADED), CLUSTER, 'nomad_cluster_state{state="ok"} == 1'),
     (_of_kinds(Kind.CLUSTER_UNKNOWN), CLUSTER, 'nomad_cluster_state{state!="unknown"} == 1'),
@@ -216,7 +214,7 @@ def job_problems_table() -> Builder[Panel]:
     """Return a table of the problems of the selected jobs, and of the shared faults from which jobs suffer."""
     relevant = (
         _OF_JOBS,
-        _of_kinds(*_OUTAGES, Kind.JOBS_UNREAD, Kind.JOBS_INCOMPLETE),
+        _of_kinds(*OUTAGES, Kind.JOBS_UNREAD, Kind.JOBS_INCOMPLETE),
         _problems('nomad_fault=~"capacity|scheduler"'),
         f"""({_problems('nomad_fault=~"clients|drivers"')} and on ({_FAULT}) {_OF_JOBS})""",
     )
