@@ -46,7 +46,8 @@ def production_rules(name: str = RULE_FILES[0]) -> str:
 def speed_up(rules: str, factor: float) -> str:
     """Return the rules with each duration divided by ``factor``, in milliseconds.
 
-    The rules about agents and nodes then wait by themselves, because the exporter waits in real time.
+    The exporter confirms problems in real time, which cannot be sped up. So the returned rules about agents and nodes
+    do not wait for that confirmation, but for a shortened time since the problem began.
     """
 
     def divide(found: re.Match[str]) -> str:

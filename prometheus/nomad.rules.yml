@@ -35,7 +35,7 @@
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
-  # Who is monitored. That changes slowly, and these rules are the dearest in a large fleet.
+  # Who is monitored. That changes slowly, and these rules cost the most in a large fleet.
   - name: nomad-identities
     interval: 1m
     rules:

@@ -46,7 +46,7 @@ class JobsConfig:
     critical: tuple[str, ...] = ()
     """Shell patterns over ``namespace/ID`` that select the critical jobs."""
     muted: tuple[str, ...] = ()
-    """Such patterns for the jobs that raise no alerts."""
+    """Shell patterns over ``namespace/ID`` that select the jobs that raise no alerts."""
 
 
 def build_jobs_config(

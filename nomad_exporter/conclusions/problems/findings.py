@@ -25,7 +25,7 @@ class Finding(NamedTuple):
     """A problem that gets a series in ``/metrics``."""
 
     problem: Problem
-    """It has a start, and is either confirmed or not."""
+    """Neither its ``since`` nor its ``is_confirmed`` is None."""
 
     fault: Fault
     is_urgent: bool

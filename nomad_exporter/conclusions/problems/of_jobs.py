@@ -48,7 +48,7 @@ _FAULTY_STATES: Mapping[JobState, Kind] = {
     JobState.OVERDUE: Kind.PERIODIC_JOB_OVERDUE,
     JobState.RUN_HANGS: Kind.PERIODIC_JOB_OVERDUE,
 }
-"""The kinds of the jobs that lack no allocation."""
+"""The kind of problem by the state of a job that has a fault, but lacks no allocation."""
 
 _DEPLOYMENTS: Mapping[JobState, Kind] = {
     JobState.AWAITING_PROMOTION: Kind.DEPLOYMENT_WAITS,

@@ -32,7 +32,7 @@ REBOOT_SECONDS = 180.0
 """How long a node may be missing until that is confirmed. The servers notice a loss only after some 20 seconds."""
 
 REPLACEMENT_SECONDS = 600.0
-"""The same for a node in whose group other nodes were replaced. An autoscaler needs longer than a reboot."""
+"""How long a node may be missing if others of its group were replaced. An autoscaler needs longer than a reboot."""
 
 _DETAILS: Mapping[NodeCondition, str] = {
     NodeCondition.LOST: "it is down, and was neither drained nor replaced.",

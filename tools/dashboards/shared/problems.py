@@ -188,7 +188,7 @@ def _table(title: str, description: str, problems: str, all_clear: AllClear) -> 
     return table(
         title,
         f"{description} The worst come first, and a cause is followed by its effects. "
-        "A problem is confirmed once the exporter is sure that it is no normal work, such as a restart. "
+        "A problem is confirmed when normal work, such as a restart, can no longer explain it. "
         "Muted jobs are left out.",
         [*_TEXT_COLUMNS, Value("Since", _rows(problems), units.DateTimeFromNow)],
         order="order",
