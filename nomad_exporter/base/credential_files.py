@@ -25,6 +25,7 @@ _MEMORY_FOLDER = Path("/proc/self/fd")
 _EXPECTED_CONTENTS: Mapping[str, str] = {
     "token_file": "a file with the token",
     "jobs_token_file": "a file with the token",
+    "consul_token_file": "a file with the token",
     "ca_file": "a PEM file with CA certificates",
     "ca_path": "a directory with CA certificates",
     "cert_file": "a PEM file with the certificate",

@@ -12,6 +12,7 @@ from nomad_exporter.config.quoting import mask_unless_word, suggest
 from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 
 _SECRET_FLAGS = {
+    "--consul.token": "use --consul.token-file, or set CONSUL_HTTP_TOKEN",
     "--nomad.http-auth": "set NOMAD_HTTP_AUTH",
     "--nomad.jobs-token": "use --nomad.jobs-token-file",
     "--nomad.token": "use --nomad.token-file, or set NOMAD_TOKEN",

@@ -36,7 +36,7 @@ def run_exporter(raw: RawSettings, *, only_check: bool, auto_reload: bool) -> in
     config = load(file)
     try:
         if only_check:
-            return _check_config(config, file)
+            return _check_config(config, raw, file)
         # The file is kept until the exporter stops, so that ``locate`` can name the line of a wrong setting. Drop the
         # entries of the agents, which can be thousands and are not needed for that.
         file = replace(file, agents=None)
@@ -64,14 +64,16 @@ def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, c
     return config
 
 
-def _check_config(config: Config, file: File) -> int:
+def _check_config(config: Config, raw: RawSettings, file: File) -> int:
     """Read all files that the configuration names. Print the warnings, and what the exporter would do."""
-    from nomad_exporter.config.credentials import check_credentials
+    from nomad_exporter.config.credentials import check_consul_credentials, check_credentials
     from nomad_exporter.config.web_current import load_web_config
 
     check = partial(check_credentials, with_jobs_token=not config.jobs.is_switched_off)
     token_warnings = check(config.agents, file.agents)
     token_warnings += check([seed.agent for seed in config.seeds], file.seeds)
+    if not config.jobs.is_switched_off:
+        token_warnings += check_consul_credentials(config.checks.consul, raw, file)
     web = load_web_config(config.server.web_config_file)
     print_warnings(config.warnings)
     print_warnings(dict.fromkeys(token_warnings))  # An agent and a seed can share a token file.
@@ -84,6 +86,8 @@ def _check_config(config: Config, file: File) -> int:
     if config.jobs.clusters:
         clusters = [f"cluster {cluster}" for cluster in sorted(config.jobs.clusters)]
         activities.append(f"reading the jobs of {format_list(clusters)}")
+        if config.checks.consul:
+            activities.append(f"reading Consul's checks at {config.checks.consul.address}")
     activities.append(f"serving on {addresses}")
     click.echo(printable(f"Configuration is valid: {'; '.join(activities)}."))
     return 0

@@ -17,7 +17,9 @@ EPILOG = """\
 Every setting can also be set by an environment variable, such as --poll.timeout by NOMAD_EXPORTER_POLL_TIMEOUT.
 Precedence: flag, NOMAD_EXPORTER_*, Nomad's own variable, configuration file, default. Nomad's own variables:
 NOMAD_ADDR, NOMAD_TOKEN, NOMAD_HTTP_AUTH, NOMAD_CACERT, NOMAD_CAPATH, NOMAD_CLIENT_CERT, NOMAD_CLIENT_KEY,
-NOMAD_TLS_SERVER_NAME, NOMAD_SKIP_VERIFY.
+NOMAD_TLS_SERVER_NAME, NOMAD_SKIP_VERIFY. Only with --consul.address, also Consul's own variables: CONSUL_HTTP_TOKEN,
+CONSUL_HTTP_TOKEN_FILE, CONSUL_CACERT, CONSUL_CAPATH, CONSUL_CLIENT_CERT, CONSUL_CLIENT_KEY, CONSUL_TLS_SERVER_NAME,
+CONSUL_HTTP_SSL_VERIFY.
 
 \b
 Completion in bash; likewise with zsh_source and fish_source:

@@ -91,7 +91,7 @@ def _build_option(name: str, setting: Setting, *, has_flag: bool) -> click.Optio
     return option_class(
         ["/".join(setting.flags), name],
         default=_default(setting),
-        envvar=list(setting.variables),
+        envvar=[variable for variable in setting.variables if variable != setting.consul],
         multiple=setting.is_repeatable,
         help=help_text(setting),
         hidden=name in _FORMER_OPTIONS.values(),

@@ -10,8 +10,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from nomad_exporter.base.credential_files import CredentialError, check_key, load_key_pair
+from nomad_exporter.config.consul_variables import with_consul_variables
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.file import AgentEntries
+from nomad_exporter.config.file import AgentEntries, File
+from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.client import tls, token_form
@@ -46,18 +48,32 @@ def check_credentials(
             try:
                 content = trial.load(*trial.arguments)
             except CredentialError as error:
-                raise _blame_setting(error, trial, entries[index] if entries else {}) from None
+                raise _blame_setting(error, trial, agent, entries[index] if entries else {}) from None
             if trial.load is token_form.read_token:
-                warning = token_warning(str(content))
+                warning = token_warning(str(content), "Consul" if agent.is_consul else "Nomad")
                 if warning:
                     warnings.append(f"{trial.arguments[0]} {warning}")
     return warnings
 
 
+def check_consul_credentials(consul: Agent | None, raw: RawSettings, file: File) -> list[str]:
+    """Read each credential file for ``consul``, and return warnings about the files.
+
+    Raises ConfigError or DocumentError, which name the flag, the variable or the key whose file cannot be used.
+    """
+    if consul is None:
+        return []
+    try:
+        return check_credentials([consul])
+    except ConfigError as error:
+        raise locate(error, with_consul_variables(raw, file), file) from None
+
+
 def _trial_reads_of(agent: Agent, *, with_jobs_token: bool) -> Iterator[_TrialRead]:
     """Yield a trial read for each credential file that the polls of ``agent`` use."""
     if agent.credentials.token_file:
-        yield _TrialRead("token_file", token_form.read_token, (agent.credentials.token_file,))
+        setting = token_form.CONSUL_SETTING if agent.is_consul else "token_file"
+        yield _TrialRead("token_file", token_form.read_token, (agent.credentials.token_file, setting))
     jobs_token_file = agent.credentials.jobs_token_file
     if jobs_token_file and with_jobs_token:
         yield _TrialRead("jobs_token_file", token_form.read_token, (jobs_token_file, "jobs_token_file"))
@@ -75,10 +91,14 @@ def _check_key_pair(cert_file: Path, key_file: Path) -> None:
     load_key_pair(tls.unverified_context(), cert_file, key_file)
 
 
-def _blame_setting(error: CredentialError, trial: _TrialRead, entries: AgentEntries) -> ConfigError | DocumentError:
+def _blame_setting(
+    error: CredentialError, trial: _TrialRead, agent: Agent, entries: AgentEntries
+) -> ConfigError | DocumentError:
     """Return the error of a failed read, with the setting or the line of the file that names the credential."""
     # A damaged key is noticed only when it is loaded together with its certificate.
     field = "key_file" if error.setting == "key_file" else trial.field
+    if agent.is_consul:
+        return ConfigError(f"consul_{field}", str(error))
     node = entries.get(SETTINGS[field].key)
     if node:
         return DocumentError(node.describe(str(error)))

@@ -10,6 +10,7 @@ from typing import Any
 
 from nomad_exporter.config import file as config_file
 from nomad_exporter.config import task, warnings
+from nomad_exporter.config.consul_variables import reject_plain_http, with_consul_variables
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile
 from nomad_exporter.config.file import File
 from nomad_exporter.config.listed import build_agents, build_seeds
@@ -54,23 +55,27 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
     Precedence: flag, environment variable, file, default. Raises ConfigError or DocumentError.
     """
     file = content or read_file(raw)
+    raw = with_consul_variables(raw, file)
     try:
         settings = _combine_settings(raw, file)
+        reject_plain_http(settings.consul_address, raw)
         monitored = _build_monitored(raw, file, settings, host_name, get_node_name)
-        all_warnings = (
+        first_warnings = (
             *raw.warnings,
             *warnings.about_variables(raw.environment),
             *file.warnings,
             *monitored.warnings,
             *warnings.about_exposed_credentials(monitored.agents, monitored.seeds),
         )
-        config = build_config(settings, monitored.agents, all_warnings, monitored.seeds)
+        config = build_config(settings, monitored.agents, first_warnings, monitored.seeds)
     except ConfigError as error:
         raise locate(error, raw, file) from None
-    job_warnings = tuple(warnings.about_unused_job_settings(settings, config.jobs, raw, file))
-    return replace(
-        config, warnings=config.warnings + job_warnings, own_agent=monitored.own_agent, file=raw.file, keys=file.keys
+    all_warnings = (
+        *config.warnings,
+        *warnings.about_unused_job_settings(settings, config.jobs, raw, file),
+        *warnings.about_consul(settings, config.checks.consul, raw, file),
     )
+    return replace(config, warnings=all_warnings, own_agent=monitored.own_agent, file=raw.file, keys=file.keys)
 
 
 @_without_garbage_collection()
@@ -90,7 +95,7 @@ def _combine_settings(raw: RawSettings, file: File) -> Settings:
     """Return the values of all settings. The file applies only where no flag and no variable is set."""
     values = dict(raw.values)
     for field, setting in SETTINGS.items():
-        if setting.is_secret:
+        if setting.is_secret and setting.nomad:
             values[field] = _parse_secret(field, raw.environment.get(setting.nomad[0]))
     for field, value in file.settings.items():
         if field in raw.defaults:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, fields, replace
 from ipaddress import ip_network
 from pathlib import Path
 
+from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
@@ -52,6 +53,7 @@ class Config:
     settings: Settings
     poll: PollConfig
     jobs: JobsConfig
+    checks: ChecksConfig
     thresholds: Thresholds
     server: ServerConfig
     enable_lifecycle: bool
@@ -85,12 +87,14 @@ def build_config(
 ) -> Config:
     """Return the configuration that ``settings`` describe for ``agents`` and ``seeds``. Raises ConfigError."""
     poll, limit_warnings = limit_requests(build_poll_config(settings), agents, settings)
+    jobs = build_jobs_config(settings, poll, agents, seeds)
     return Config(
         agents=agents,
         seeds=seeds,
         settings=settings,
         poll=poll,
-        jobs=build_jobs_config(settings, poll, agents, seeds),
+        jobs=jobs,
+        checks=build_checks_config(settings, jobs),
         thresholds=_build_thresholds(settings, poll),
         server=_build_server_config(settings),
         enable_lifecycle=settings.enable_lifecycle,

@@ -194,6 +194,15 @@ def boolean(text: str) -> bool:
     return key_of({"true": True, "false": False})(text)
 
 
+def go_boolean(text: str) -> bool:
+    """Return the value of a text that Go's ``strconv.ParseBool`` accepts, as Consul's own client does."""
+    if text in ("1", "t", "T", "true", "True", "TRUE"):
+        return True
+    if text in ("0", "f", "F", "false", "False", "FALSE"):
+        return False
+    raise ValueError("must be true or false")
+
+
 class AgentUrl(NamedTuple):
     """The parts of the URL of an agent or a proxy."""
 
@@ -226,6 +235,15 @@ def agent_url(text: str) -> AgentUrl:
     port = _port(parts)
     address = Address(scheme, host, port or _DEFAULT_PORTS[scheme])
     return AgentUrl(address, _user_info(parts), has_port=port is not None)
+
+
+def consul_url(text: str) -> AgentUrl:
+    """Return the parts of the URL of a Consul agent, which has the same form as the URL of a Nomad agent."""
+    try:
+        return agent_url(text)
+    except ValueError as error:
+        problem = str(error).replace("Nomad", "Consul")
+        raise ValueError(problem.replace("https://host:4646", "https://host:8501").replace("4646", "8500")) from None
 
 
 def proxy_url(text: str) -> AgentUrl:

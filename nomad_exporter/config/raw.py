@@ -17,7 +17,7 @@ class RawSettings:
     """The settings of a command line and its environment, before the configuration file is read."""
 
     values: Mapping[str, Any]
-    """The parsed values by field, without secrets. A setting that the user has not set has its default."""
+    """The parsed values by field, without Nomad's secrets. A setting that the user has not set has its default."""
     flags: frozenset[str]
     """The fields that are set on the command line."""
     defaults: frozenset[str]
@@ -60,9 +60,11 @@ def locate(error: ConfigError, raw: RawSettings, file: File) -> ConfigError | Do
 
 
 def _name_in_style_of(origin: str, setting: Setting) -> str:
-    """Return the flag, the exporter's variable or Nomad's variable of ``setting``, whichever kind ``origin`` is."""
+    """Return the flag, the exporter's variable or the other variable of ``setting``, whichever kind ``origin`` is."""
     if not origin or origin.startswith("-"):
         return setting.flag
     if setting.nomad and not origin.startswith(PREFIX):
         return setting.nomad[0]
+    if setting.consul and not origin.startswith(PREFIX):
+        return setting.consul
     return setting.variables[0]

@@ -29,9 +29,13 @@ AGENT = "nomad"
 DISCOVER = "discover"
 """The section of the settings that a seed has in addition to the settings of an agent."""
 
+CONSUL = "consul"
+"""The section of the settings that say how Consul is reached."""
+
 SECTIONS: Mapping[str, str] = {
     AGENT: "Agent",
     DISCOVER: "Discovery",
+    CONSUL: "Consul",
     "poll": "Polling",
     "verdict": "Verdicts",
     "web": "Web",
@@ -58,8 +62,10 @@ class Setting:
     default: str | None = None
     nomad: tuple[str, ...] = ()
     """The environment variables that Nomad itself defines for the setting, such as ``NOMAD_ADDR``."""
+    consul: str = ""
+    """The environment variable that Consul itself defines for the setting. Only ``consul_variables`` parses it."""
     is_secret: bool = False
-    """Whether the value is a secret, which only Nomad's own variable or the configuration file can set.
+    """Whether the value is a secret, which only a variable of Nomad or Consul or the configuration file can set.
 
     A secret has no flag, because other users can see the arguments of a process.
     """
@@ -104,9 +110,10 @@ class Setting:
     @property
     def variables(self) -> tuple[str, ...]:
         """The environment variables of the setting. The first variable that is not empty decides."""
+        foreign = (self.consul,) if self.consul else self.nomad
         if self.is_secret:
-            return self.nomad
-        return (self.own_variable, *self.nomad)
+            return foreign
+        return (self.own_variable, *foreign)
 
     @property
     def own_variable(self) -> str:
@@ -169,7 +176,7 @@ class Settings:
     token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, is_secret=True, nomad=("NOMAD_TOKEN",))
     jobs_token_file: Path | None = _optional(
         "nomad.jobs-token-file",
-        "File with the ACL token for jobs, which is sent only to servers.",
+        "File with the ACL token for jobs; only --poll.nomad-checks lets clients see it.",
         parsers.path,
         metavar="FILE",
     )
@@ -238,6 +245,62 @@ class Settings:
         metavar="EXPRESSION",
     )
     servers_only: bool = _switch("nomad.discover-servers-only", "Monitor the discovered servers, and no client.")
+    consul_address: parsers.AgentUrl | None = _optional(
+        "consul.address",
+        "URL of a Consul agent, to read Consul's checks of jobs (default: none).",
+        parsers.consul_url,
+        metavar="URL",
+    )
+    consul_token_file: Path | None = _optional(
+        "consul.token-file",
+        "File with Consul's ACL token; takes precedence over CONSUL_HTTP_TOKEN.",
+        parsers.path,
+        metavar="FILE",
+        consul="CONSUL_HTTP_TOKEN_FILE",
+    )
+    consul_token: Secret | None = _optional(
+        "consul.token", "Consul's ACL token.", parsers.token, is_secret=True, consul="CONSUL_HTTP_TOKEN"
+    )
+    consul_ca_file: Path | None = _optional(
+        "consul.ca-file",
+        "PEM file with trusted CA certificates for Consul (default: the system's).",
+        parsers.path,
+        metavar="FILE",
+        consul="CONSUL_CACERT",
+    )
+    consul_ca_path: Path | None = _optional(
+        "consul.ca-path",
+        "Directory with trusted CA certificates; --consul.ca-file takes precedence.",
+        parsers.path,
+        metavar="DIR",
+        consul="CONSUL_CAPATH",
+    )
+    consul_cert_file: Path | None = _optional(
+        "consul.cert-file",
+        "PEM file with the client certificate for Consul.",
+        parsers.path,
+        metavar="FILE",
+        consul="CONSUL_CLIENT_CERT",
+    )
+    consul_key_file: Path | None = _optional(
+        "consul.key-file",
+        "PEM file with the private key of the client certificate for Consul.",
+        parsers.path,
+        metavar="FILE",
+        consul="CONSUL_CLIENT_KEY",
+    )
+    consul_server_name: str | None = _optional(
+        "consul.server-name",
+        "Expected name in Consul's certificate (default: host of the URL).",
+        parsers.name,
+        metavar="NAME",
+        consul="CONSUL_TLS_SERVER_NAME",
+    )
+    consul_skip_verify: bool = _switch(
+        "consul.skip-verify",
+        "Do not verify Consul's certificate, like CONSUL_HTTP_SSL_VERIFY=false.",
+        consul="CONSUL_HTTP_SSL_VERIFY",
+    )
     interval: float = _setting(
         "poll.interval",
         "Interval between polls of /v1/agent/self and of members.",
@@ -308,6 +371,10 @@ class Settings:
         parsers.meta_key,
         metavar="KEY",
         has_check_flag=False,
+    )
+    nomad_checks: bool | None = _switch_with_negation(
+        "poll.nomad-checks",
+        "Read Nomad's checks; clients then get the jobs token (default: off with ACLs).",
     )
     failure_threshold: int = _setting(
         "verdict.failure-threshold",
@@ -450,6 +517,11 @@ class Settings:
 
 SETTINGS: dict[str, Setting] = {entry.name: entry.metadata["setting"] for entry in fields(Settings)}
 """The setting of each field of ``Settings``, in the order of the help."""
+
+CONSUL_SETTINGS: Mapping[str, Setting] = {
+    field: setting for field, setting in SETTINGS.items() if setting.section == CONSUL
+}
+"""The settings of the section ``CONSUL``, by field."""
 
 FORMER: Mapping[str, Setting] = {
     field: replace(SETTINGS[field], name=name)

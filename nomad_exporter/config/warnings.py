@@ -17,6 +17,7 @@ from nomad_exporter.config.quoting import suggest
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import (
     AGENT,
+    CONSUL_SETTINGS,
     DISCOVER,
     FILE_VARIABLE,
     FORMER,
@@ -26,7 +27,7 @@ from nomad_exporter.config.settings import (
     former_warning,
 )
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.nomad.agent import Address, Agent, Credentials, shared_names, unique_name
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Issuer, shared_names, unique_name
 
 _VARIABLE_TO_SET: Mapping[str, str] = {
     FILE_VARIABLE: FILE_VARIABLE,
@@ -140,13 +141,44 @@ def about_unused_job_settings(settings: Settings, jobs: JobsConfig, raw: RawSett
     """Yield a warning for each setting about jobs if no jobs are read, unless the user has switched them off."""
     if jobs.clusters or jobs.is_switched_off:
         return
-    for field in ("jobs_interval", "jobs_meta", "critical_jobs", "muted_jobs"):
+    for field in ("jobs_interval", "jobs_meta", "nomad_checks", "critical_jobs", "muted_jobs", "consul_address"):
         if getattr(settings, field):
             problem = ConfigError(field, "has no effect, because jobs are not monitored; set {}", "jobs")
             yield str(locate(problem, raw, file))
 
 
-def _find_token_problem(credentials: Credentials) -> str:
+def about_consul(settings: Settings, consul: Agent | None, raw: RawSettings, file: File) -> Iterator[str]:
+    """Yield warnings about the settings for Consul. ``consul`` is the agent that they describe, if any."""
+    for problem in _find_consul_problems(settings, consul):
+        yield str(locate(problem, raw, file))
+    url = settings.consul_address
+    if url and url.user_info and "consul_address" in raw.flags:
+        yield _describe_visible_password("consul_address", SETTINGS["consul_address"].own_variable)
+
+
+def _find_consul_problems(settings: Settings, consul: Agent | None) -> Iterator[ConfigError]:
+    if consul is None:
+        for field in CONSUL_SETTINGS:
+            if getattr(settings, field):
+                yield ConfigError(field, "has no effect without {}", "consul_address")
+        return
+    address = consul.address
+    if settings.consul_address and not settings.consul_address.has_port:
+        yield ConfigError("consul_address", f"has no port, using {address.port}; the default port of Consul is 8500")
+    token_problem = _find_token_problem(consul.credentials, "Consul")
+    if token_problem:
+        yield ConfigError("consul_token", token_problem)
+    if consul.credentials == Credentials():
+        return
+    if address.scheme == "http" and not address.is_local:
+        problem = "has no TLS, so Consul's token or password is sent over plain HTTP to another machine; use https"
+        yield ConfigError("consul_address", problem)
+    if address.scheme == "https" and consul.tls.skip_verify:
+        problem = "switches verification off, so Consul's token or password is sent to any server; set {} instead"
+        yield ConfigError("consul_skip_verify", problem, "consul_ca_file")
+
+
+def _find_token_problem(credentials: Credentials, issuer: Issuer = "Nomad") -> str:
     """Return what is suspicious about a token that is given as a value, or an empty text."""
     # A token file takes precedence, so the value is not in use.
     if not credentials.token or credentials.token_file:
@@ -154,7 +186,7 @@ def _find_token_problem(credentials: Credentials) -> str:
     # Imported here, because the module loads the TLS library, which ``--help`` does not need.
     from nomad_exporter.nomad.client.token_form import token_warning
 
-    return token_warning(credentials.token.reveal())
+    return token_warning(credentials.token.reveal(), issuer)
 
 
 def _describe_missing_port(address: Address) -> str:

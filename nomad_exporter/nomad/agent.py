@@ -16,6 +16,9 @@ from nomad_exporter.nomad.models import Role, ServerKey
 
 Scheme = Literal["http", "https", "unix"]
 
+Issuer = Literal["Nomad", "Consul"]
+"""The program whose ACL token a text is meant to be."""
+
 DEFAULT_CLUSTER = "default"
 """Value of the label ``nomad_cluster`` if no cluster is configured."""
 
@@ -174,7 +177,7 @@ class Credentials:
     basic_auth: Secret | None = None
     """``user:password``, for a proxy in front of the agent."""
     jobs_token_file: Path | None = None
-    """The file of the jobs token, which is sent only to servers and only to read jobs."""
+    """The file of the jobs token, which the exporter sends only to servers, and only to read jobs and their checks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,7 +223,7 @@ class Registration:
 
 @dataclass(frozen=True, slots=True)
 class Agent:
-    """A monitored Nomad agent."""
+    """A monitored Nomad agent, or the Consul agent whose checks are read."""
 
     name: str
     """The label ``agent``."""
@@ -237,6 +240,8 @@ class Agent:
     region: str = ""
     """The configured region, which is used until the agent reports its own region."""
     proxy: Proxy | None = None
+    is_consul: bool = False
+    """Whether this is the Consul agent, which gets its token in another header and is not monitored itself."""
     is_discovered: bool = False
     """Whether discovery found the agent. Otherwise the configuration lists it."""
     id: str = ""

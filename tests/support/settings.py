@@ -18,6 +18,7 @@ DEFAULTS: dict[str, Any] = {
     "discover": False,
     "allow": (),
     "servers_only": False,
+    "consul_skip_verify": False,
     "discover_interval": 30.0,
     "interval": 15.0,
     "health_interval": 5.0,

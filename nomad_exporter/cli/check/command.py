@@ -200,8 +200,11 @@ def _check(
     if question == JOBS_QUESTION and names:
         raise click.UsageError("--agent does not apply to jobs; select with --job, --namespace, --cluster or --region")
     raw = from_context(context)
+    fixed = dict(_SINGLE_POLL)
+    if question == JOBS_QUESTION:
+        fixed["jobs"] = True
     # The file can override only the fields in ``defaults``, so remove the fixed fields from that set.
-    raw = replace(raw, values={**raw.values, **_SINGLE_POLL}, defaults=raw.defaults - _SINGLE_POLL.keys())
+    raw = replace(raw, values={**raw.values, **fixed}, defaults=raw.defaults - fixed.keys())
     file = read_file(raw)
     # Inside a Nomad task, the exporter asks the agent for its node name. A check saves this request, and keeps the
     # default name.
@@ -249,9 +252,11 @@ def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
 
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, question: str, selection: Selection) -> None:
-    """Raise ConfigError or DocumentError if a credential file of the listed agents to poll cannot be used."""
-    from nomad_exporter.config.credentials import check_credentials
+    """Raise ConfigError or DocumentError if a credential file of Consul or of the listed agents cannot be used."""
+    from nomad_exporter.config.credentials import check_consul_credentials, check_credentials
 
+    if question == JOBS_QUESTION:
+        check_consul_credentials(config.checks.consul, raw, file)
     keys = {agent.key for agent in agents_to_poll(question, selection.names, selection.listed)}
     positions = [position for position, agent in enumerate(config.agents) if agent.key in keys]
     entries = None

@@ -141,6 +141,7 @@ class SharedCredentials:
         self._warn = warn
         self._tokens = self._token_cache("token_file", waiting, token_seconds, patience)
         self._jobs_tokens = self._token_cache("jobs_token_file", waiting, token_seconds, patience)
+        self._consul_tokens = self._token_cache(token_form.CONSUL_SETTING, waiting, token_seconds, patience)
         # Agents must share their TLS contexts: a context with the system's root certificates takes 900 kB.
         self._trusts = _FileCache[Tls, tls.Trust](tls.load_trust, waiting, tls_seconds, patience)
 
@@ -155,6 +156,10 @@ class SharedCredentials:
         """Return the token in a file as ``token`` does, but name the setting of the jobs token in errors."""
         return self._jobs_tokens.get(file, "jobs_token_file", deadline, force=force)
 
+    def consul_token(self, file: Path, deadline: float, *, force: bool = False) -> str:
+        """Return the token in a file as ``token`` does, but speak of Consul in errors and warnings."""
+        return self._consul_tokens.get(file, token_form.CONSUL_SETTING, deadline, force=force)
+
     def trust(self, settings: Tls, deadline: float) -> tls.Trust:
         """Return the TLS context for ``settings`` before ``deadline``. It stays the same object until a file changes.
 
@@ -168,7 +173,9 @@ class SharedCredentials:
         self._jobs_tokens.keep(
             {agent.credentials.jobs_token_file for agent in agents if agent.credentials.jobs_token_file}
         )
-        self._tokens.keep({agent.credentials.token_file for agent in agents if agent.credentials.token_file})
+        token_files = {agent.credentials.token_file for agent in agents if agent.credentials.token_file}
+        self._tokens.keep(token_files)
+        self._consul_tokens.keep(token_files)
         self._trusts.keep({agent.tls for agent in agents})
 
     def _token_cache(self, setting: str, waiting: Waiting, seconds: float, patience: float) -> _FileCache[Path, str]:
@@ -176,7 +183,7 @@ class SharedCredentials:
 
     def _read_token(self, setting: str, file: Path, previous: str | None) -> str:
         token = token_form.read_token(file, setting)
-        warning = token_form.token_warning(token)
+        warning = token_form.token_warning(token, token_form.issuer_of(setting))
         if warning and token != previous:
             self._warn(f"{file} {warning}")
         return token

@@ -7,6 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from nomad_exporter.base.credential_files import CredentialError, read
+from nomad_exporter.nomad.agent import Issuer
+
+CONSUL_SETTING = "consul_token_file"
+"""The setting that names the file of Consul's token."""
 
 _TOKEN = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|eyJ[\w-]+\.[\w-]+\.[\w-]+")
 """The Secret ID of an ACL token, or a workload identity."""
@@ -15,11 +19,20 @@ _MISTAKES: Mapping[str, str] = {
     r"[\"']": "remove the quotes",
     r"[{\[]": "use only the SecretID of the JSON",
     r"(?i)bearer ": "remove the word Bearer",
-    r"[\w $:-]+[=:][^=]": "remove the name before the value, such as NOMAD_TOKEN=",
+    r"[\w $:-]+[=:][^=]": "remove the name before the value, such as {variable}=",
     r"[A-Za-z0-9+/]{48}(Cg==)?$": "decode it from base64",
     r"": "use the Secret ID of the token",
 }
 """The remedy for each pattern with which a wrong token can begin. The first pattern that matches counts."""
+
+
+_FORMS: Mapping[Issuer, str] = {"Nomad": "UUID or JWT", "Consul": "UUID"}
+_VARIABLES: Mapping[Issuer, str] = {"Nomad": "NOMAD_TOKEN", "Consul": "CONSUL_HTTP_TOKEN"}
+
+
+def issuer_of(setting: str) -> Issuer:
+    """Return the program whose token belongs in the file that ``setting`` names."""
+    return "Consul" if setting == CONSUL_SETTING else "Nomad"
 
 
 def read_token(path: Path, setting: str = "token_file") -> str:
@@ -31,7 +44,8 @@ def read_token(path: Path, setting: str = "token_file") -> str:
     if not token:
         raise CredentialError(path, "file is empty")
     if "\n" in token and "SecretID" in token.replace(" ", ""):
-        raise CredentialError(path, "must hold only the Secret ID, not the whole output of nomad acl")
+        command = f"{issuer_of(setting).lower()} acl"
+        raise CredentialError(path, f"must hold only the Secret ID, not the whole output of {command}")
     if not (token.isascii() and token.isprintable()):
         raise CredentialError(path, "must be one line of printable ASCII")
     return token
@@ -42,7 +56,7 @@ def looks_like_token(text: str) -> bool:
     return _TOKEN.fullmatch(text) is not None
 
 
-def token_warning(token: str) -> str:
+def token_warning(token: str, issuer: Issuer = "Nomad") -> str:
     """Return a warning if the text does not look like a token, and otherwise an empty text.
 
     The warning is meant to follow the name of a setting or a file. It quotes no part of the token.
@@ -51,4 +65,4 @@ def token_warning(token: str) -> str:
     if not token or looks_like_token(token):
         return ""
     remedy = next(remedy for pattern, remedy in _MISTAKES.items() if re.match(pattern, token))
-    return f"does not look like a Nomad token (UUID or JWT); {remedy}"
+    return f"does not look like a {issuer} token ({_FORMS[issuer]}); {remedy.format(variable=_VARIABLES[issuer])}"

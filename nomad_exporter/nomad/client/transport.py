@@ -207,6 +207,8 @@ class Transport:
         credentials = self.agent.credentials
         if kind is _TokenKind.JOBS and credentials.jobs_token_file:
             return self._files.jobs_token(credentials.jobs_token_file, deadline, force=force)
+        if credentials.token_file and self.agent.is_consul:
+            return self._files.consul_token(credentials.token_file, deadline, force=force)
         if credentials.token_file:
             return self._files.token(credentials.token_file, deadline, force=force)
         if credentials.token:
@@ -255,7 +257,8 @@ def _auth_headers(agent: Agent, token: str | None) -> Mapping[str, str]:
     if agent.address.scheme == "http":
         headers.update(proxy_headers(agent.proxy))
     if token:
-        headers["X-Nomad-Token"] = token
+        name = "X-Consul-Token" if agent.is_consul else "X-Nomad-Token"
+        headers[name] = token
     if agent.credentials.basic_auth:
         headers["Authorization"] = agent.credentials.basic_auth.to_header()
     return headers

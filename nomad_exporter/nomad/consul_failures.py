@@ -1,0 +1,105 @@
+"""Failed requests to Consul. The HTTP client describes every failure for a Nomad agent, and this module rewords it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+
+from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
+
+_CHECK_ADDRESS = (
+    "Check what listens at --consul.address: Consul's HTTP API has port 8500 by default, and usually 8501 with TLS. "
+    "Then correct the address, or bypass a proxy that alters responses."
+)
+
+CONSUL_REMEDIES: Mapping[FailureReason, str] = {
+    FailureReason.DNS: (
+        "Check that the host name in --consul.address resolves on the machine or in the pod of the exporter. "
+        "Then correct the address or the DNS configuration."
+    ),
+    FailureReason.PROXY: _CHECK_ADDRESS,
+    FailureReason.REFUSED: (
+        "Check that Consul is running, and that --consul.address has the right host and port. Consul listens only on "
+        "127.0.0.1 unless its client_addr is set. Then start Consul or correct the address."
+    ),
+    FailureReason.UNREACHABLE: (
+        "Check --consul.address, and the routes, firewalls and network policies between the exporter and Consul. "
+        "Then correct the address or open the path."
+    ),
+    FailureReason.RESET: (
+        "Check Consul's log for a restart, and that --consul.address has the port and the scheme of Consul's HTTP API. "
+        "If Consul sets verify_incoming, also check --consul.cert-file and --consul.key-file."
+    ),
+    FailureReason.TIMEOUT: (
+        "Check Consul's log and load, the connection of the Consul agent to its servers (consul members), and the "
+        "firewalls between the exporter and Consul. Then restore the connection or reduce the load. "
+        "No setting gives Consul more than 4 seconds."
+    ),
+    FailureReason.TLS: (
+        "Check that --consul.address starts with https:// only if Consul has TLS on that port. Then set "
+        "--consul.ca-file to the CA of Consul's certificate, and --consul.server-name to a name in that certificate, "
+        "such as localhost or server.dc1.consul. "
+        "If Consul sets verify_incoming, also set --consul.cert-file and --consul.key-file."
+    ),
+    FailureReason.CERTIFICATE_EXPIRED: (
+        "Check the expiry times of Consul's certificate and of its CA, or of --consul.cert-file if the message names "
+        "the client certificate (openssl x509 -noout -enddate -in FILE). "
+        "Renew the expired certificate, then reload Consul; the exporter reads its own files again. "
+        "If none has expired, correct the clock of Consul or the exporter."
+    ),
+    FailureReason.CREDENTIALS: (
+        "Check that the files of --consul.token-file, --consul.ca-file, --consul.cert-file and --consul.key-file are "
+        "complete, and readable by the exporter. Variables such as CONSUL_CACERT also set these files. "
+        "If the message names no file and no setting, check the permissions of Consul's socket and the firewall. "
+        "Then correct the file or the permissions; the next read uses them."
+    ),
+    FailureReason.UNAUTHORIZED: (
+        'Check that the Consul token exists, has not expired, and has the rules node_prefix "" { policy = "read" } and '
+        'service_prefix "" { policy = "read" }. Save its SecretID in a file, and set --consul.token-file to that file; '
+        "see docs/security.md."
+    ),
+    FailureReason.REDIRECT: _CHECK_ADDRESS,
+    FailureReason.STATUS: (
+        "Check Consul's log, and the status in the message. With 500, check that the Consul agent reaches its servers "
+        "(consul members), and that they have a leader (consul operator raft list-peers). With 429 or 503, raise "
+        "Consul's limits on connections and requests. With 400 or 404, check that --consul.address leads to Consul."
+    ),
+    FailureReason.GATEWAY: (
+        "Check Consul's process and log, then the log of the gateway in front of Consul and its route to Consul. "
+        "Then start Consul or repair the gateway, or set --consul.address to a Consul agent itself."
+    ),
+    FailureReason.PROTOCOL: _CHECK_ADDRESS,
+    FailureReason.TOO_LARGE: (
+        "Check that Consul listens at --consul.address. If it does, your datacenter exceeds a limit of the exporter "
+        "that no setting changes, so please report the number of its checks as a bug."
+    ),
+    FailureReason.DECODE: (
+        "Check that Consul listens at --consul.address. "
+        "Then correct the address or, if Consul does listen there, report its version as a bug."
+    ),
+    FailureReason.OTHER_AGENT: _CHECK_ADDRESS,
+    FailureReason.INTERNAL: FAILURE_REASONS[FailureReason.INTERNAL].remedy,
+}
+"""What to do about each reason if the request went to Consul. Plain text, not Markdown."""
+
+_REWORDINGS: Mapping[str, str] = {
+    r"^agent ": "Consul ",
+    r"^cannot verify agent certificate": "cannot verify Consul's certificate",
+    r", not from Nomad$": ", not from Consul",
+    r"^(?:consul_)?(token|ca|cert|key)_(file|path) must be ": r"--consul.\1-\2 must be ",
+}
+"""The replacement for each pattern in a detail that is about a Nomad agent or its settings."""
+
+
+def consul_failure(failure: Failure) -> Failure:
+    """Return the failure of a request to Consul, with a detail and a remedy that are about Consul.
+
+    A failure with the reason ``status`` keeps a remedy of its own. Call this before ``Failure.at``.
+    """
+    detail = failure.detail
+    for pattern, replacement in _REWORDINGS.items():
+        detail = re.sub(pattern, replacement, detail)
+    if failure.reason is FailureReason.STATUS and failure.remedy:
+        return replace(failure, detail=detail)
+    return replace(failure, detail=detail, remedy=CONSUL_REMEDIES[failure.reason])
