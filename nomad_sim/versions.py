@@ -60,6 +60,8 @@ class Version:
     """Whether each update of an allocation moves the index of the list of nodes, as it does since Nomad 1.5."""
     lists_job_meta: bool = True
     """Whether the list of jobs has their ``meta`` on request, as it does since Nomad 1.4.3."""
+    runs_checks: bool = True
+    """Whether clients run the checks of services themselves, as they do since Nomad 1.4."""
     reverses_jobs: bool = True
     """Whether the list of jobs can be requested in reverse order, as it can since Nomad 1.8."""
     disconnects: bool = True
@@ -123,6 +125,7 @@ _V1_2 = replace(
     pages=False,
     allocations_move_nodes_index=False,
     lists_job_meta=False,
+    runs_checks=False,
     disconnects=False,
     several_crons=False,
     unhealthy_has_content_type=True,

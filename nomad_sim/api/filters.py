@@ -1,4 +1,4 @@
-"""Filter expressions of lists: comparisons of fields, ``and``, ``or``, ``not``, and ``any`` over a collection."""
+"""Filter expressions of lists: comparisons, ``is empty``, ``and``, ``or``, ``not``, and ``any`` over a collection."""
 
 from __future__ import annotations
 
@@ -92,6 +92,8 @@ class _Parser:
 
     def _comparison(self) -> Test:
         selector = self.tokens.popleft()
+        if self._take("is"):
+            return self._emptiness(selector)
         is_negated = self._take("not")
         compare = _OPERATORS[self.tokens.popleft()]
         literal = _unquote(self.tokens.popleft())
@@ -102,6 +104,12 @@ class _Parser:
             return bool(compare(text, literal)) != is_negated
 
         return test
+
+    def _emptiness(self, selector: str) -> Test:
+        """Read the rest of ``FIELD is empty`` or ``FIELD is not empty``."""
+        is_negated = self._take("not")
+        self._expect("empty")
+        return lambda item: bool(_select(item, selector)) == is_negated
 
     def _take(self, token: str) -> bool:
         return self.tokens[0] == token and bool(self.tokens.popleft())

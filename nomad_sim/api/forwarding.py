@@ -1,4 +1,4 @@
-"""Forwarding of requests: to another region, to the leader, or from a client to one of its servers."""
+"""Forwarding of requests: to another region, to the leader, or between a client and its servers."""
 
 from __future__ import annotations
 
@@ -15,6 +15,9 @@ class RpcError:
     """A failed RPC, with Nomad's error text."""
 
     text: str
+
+
+NO_PATH_TO_NODE = RpcError("No path to node")
 
 
 def connection_refused(address: str) -> RpcError:
@@ -55,6 +58,22 @@ def route_to(world: World, agent: Agent, request: ApiRequest) -> Agent | RpcErro
     """Return the server that handles the request: any server if ``stale`` is set, else the leader."""
     is_stale = "stale" in request.parameters and parse_bool(request.first("stale")) is not False
     return (route_to_server if is_stale else route_to_leader)(world, agent, request)
+
+
+def route_to_client(world: World, server: Agent, node_id: str, request: ApiRequest) -> Agent | RpcError | Pending:
+    """Return the client of a node, if ``server`` or a server that it reaches has a connection to that client.
+
+    A client that does not respond keeps the request pending, until its connection is closed.
+    """
+    client = next((agent for agent in world.agents.values() if agent.client and agent.setup.id == node_id), None)
+    peers = (each.name for each in world.servers() if each.setup.region == server.setup.region)
+    reaches = {world.reach_agent(peer, client) for peer in peers if world.reach(server.name, peer) is Reach.CONNECTED}
+    if client is None or reaches == {Reach.REFUSED}:
+        return NO_PATH_TO_NODE
+    if Reach.CONNECTED in reaches:
+        return client
+    is_late = world.now - request.received_at >= world.timing.client_rpc_timeout
+    return RpcError("EOF") if is_late else Pending()
 
 
 def _forwarded_error(agent: Agent, text: str) -> str:

@@ -121,6 +121,8 @@ ROUTES: Mapping[str, tuple[Route, ...]] = {
 ROUTES_BY_PREFIX: Mapping[str, tuple[Route, ...]] = {
     region.NODE_PREFIX: (Route(_with_world(region.read_node), capability=NODE_READ),),
     jobs.JOB_PREFIX: (Route(_with_acl(jobs.read_job)),),
+    jobs.ALLOCATION_PREFIX: (Route(_with_acl(jobs.read_allocation)),),
+    jobs.CLIENT_ALLOCATION_PREFIX: (Route(_with_acl(jobs.read_checks), ANY),),
     pprof.PREFIX: (Route(_with_acl(pprof.pprof), ANY),),
 }
 

@@ -69,6 +69,10 @@ class Timing:
     """Time that a task runs until its allocation is healthy."""
     healthy_deadline: float = 30.0
     """Time until an allocation that has not become healthy is unhealthy, as the jobs set it."""
+    check_interval: float = 5.0
+    """Interval between two runs of a service's check, as the jobs set it."""
+    check_timeout: float = 2.0
+    """Timeout of a service's check, as the jobs set it."""
     progress_deadline: float = 60.0
     """Time without a new healthy allocation until a deployment fails, as the jobs set it."""
     reschedule_delay: float = 30.0
@@ -91,6 +95,8 @@ class Timing:
     """Time that a client caches a resolved ACL token."""
     dial_timeout: float = 10.0
     """Timeout for connecting to an agent that does not respond."""
+    client_rpc_timeout: float = 18.0
+    """Time until a server gives up a request that it has forwarded to a client that does not respond."""
 
     def at_pace(self, pace: float) -> Timing:
         """Return a copy with every time divided by ``pace``, except the latency and the reap times."""

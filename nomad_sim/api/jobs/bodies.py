@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from nomad_sim import go
+from nomad_sim.api.jobs import checks
 from nomad_sim.api.jobs.task_states import SECRET, Json, task_states
-from nomad_sim.model.jobs.specs import BATCH, SYSTEM, Group, Schedule, Spec, TaskKind
+from nomad_sim.model.jobs.specs import BATCH, SERVICE, Group, Schedule, Spec, TaskKind
 from nomad_sim.model.jobs.state import COMPLETE, DEAD, FAILED, LOST, PENDING, RUNNING, Allocation, Deployment, Job
 from nomad_sim.model.nodes import Nodes
 from nomad_sim.model.timing import Timing
@@ -60,7 +61,7 @@ def filterable_job(job: Job, version: Version) -> Json:
     return {**_common_job_fields(job, version), "Dispatched": job.spec.is_dispatched}
 
 
-def whole_job(job: Job, region: str, version: Version) -> Json:
+def whole_job(job: Job, region: str, version: Version, timing: Timing) -> Json:
     """Return a job with its specification."""
     spec = job.spec
     parameters = {"MetaOptional": None, "MetaRequired": None, "Payload": "optional"}
@@ -72,7 +73,7 @@ def whole_job(job: Job, region: str, version: Version) -> Json:
         "Meta": _meta(spec),
         "Periodic": _periodic(spec.schedule, version) if spec.schedule else None,
         "ParameterizedJob": parameters if spec.is_parameterized or spec.is_dispatched else None,
-        "TaskGroups": [_task_group(spec, group) for group in spec.groups],
+        "TaskGroups": [_task_group(spec, group, version, timing) for group in spec.groups],
     }
 
 
@@ -129,11 +130,19 @@ def _periodic(schedule: Schedule, version: Version) -> Json:
     }
 
 
-def _task_group(spec: Spec, group: Group) -> Json:
+def _task_group(spec: Spec, group: Group, version: Version, timing: Timing) -> Json:
     environment = {"VERSION": str(spec.release), "DATABASE_PASSWORD": SECRET}
     common = {"Driver": "raw_exec", "Config": {"command": "/usr/local/bin/app"}, "Env": environment}
-    tasks = [{"Name": kind.value, "Lifecycle": _LIFECYCLES[kind], **common} for kind in group.tasks]
-    return {"Name": group.name, "Count": group.count, "Meta": None, "Tasks": tasks}
+    tasks = [{"Name": kind.value, "Lifecycle": _LIFECYCLES[kind], "Services": None, **common} for kind in group.tasks]
+    update = {"HealthCheck": "checks", "HealthyDeadline": go.nanoseconds(timing.healthy_deadline)}
+    return {
+        "Name": group.name,
+        "Count": group.count,
+        "Meta": None,
+        "Update": update if spec.type == SERVICE else None,
+        "Services": checks.services(group, timing) if version.runs_checks else None,
+        "Tasks": tasks,
+    }
 
 
 def scale_status(job: Job) -> Json:
@@ -162,16 +171,27 @@ def scale_status(job: Job) -> Json:
 
 def allocation_stub(job: Job, allocation: Allocation, *, has_task_states: bool) -> Json:
     """Return an allocation as the lists have it."""
+    common = _common_allocation_fields(job, allocation, has_task_states=has_task_states)
+    return {**common, "JobType": job.spec.type, "JobVersion": allocation.version}
+
+
+def whole_allocation(job: Job, allocation: Allocation, job_body: Json) -> Json:
+    """Return an allocation as a filter sees it, and as ``/v1/allocation/:alloc_id`` has it.
+
+    ``job_body`` is the result of ``whole_job``. The model keeps no older versions, so only their number differs.
+    """
+    common = _common_allocation_fields(job, allocation, has_task_states=True)
+    return {**common, "Job": {**job_body, "Version": allocation.version}}
+
+
+def _common_allocation_fields(job: Job, allocation: Allocation, *, has_task_states: bool) -> Json:
     spec = job.spec
-    number = "0" if spec.type == SYSTEM else allocation.slot
     follow_up = job.uuid(f"follow-up of {allocation.id}") if allocation.is_replacement_planned else ""
     return {
         "ID": allocation.id,
-        "Name": f"{spec.key.id}.{allocation.group}[{number}]",
+        "Name": job.name_of(allocation),
         "Namespace": spec.key.namespace,
         "JobID": spec.key.id,
-        "JobType": spec.type,
-        "JobVersion": allocation.version,
         "TaskGroup": allocation.group,
         "NodeID": allocation.node_id,
         "NodeName": allocation.node_name,
@@ -201,7 +221,7 @@ def _deployment_status(allocation: Allocation) -> Json | None:
     return {
         "Canary": allocation.is_canary,
         "Healthy": allocation.is_healthy,
-        "Timestamp": go.rfc3339(allocation.changed),
+        "Timestamp": _NEVER if allocation.judged is None else go.rfc3339(allocation.judged),
         "ModifyIndex": allocation.modify_index,
     }
 

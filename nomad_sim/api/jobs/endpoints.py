@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from nomad_sim.api.acl import (
@@ -18,9 +18,9 @@ from nomad_sim.api.acl import (
     grants,
 )
 from nomad_sim.api.filters import matches
-from nomad_sim.api.forwarding import route_to
+from nomad_sim.api.forwarding import NO_PATH_TO_NODE, RpcError, route_to, route_to_client
 from nomad_sim.api.http import ApiRequest, ApiResponse, Pending, error_response, json_response, parse_bool
-from nomad_sim.api.jobs import bodies
+from nomad_sim.api.jobs import bodies, checks
 from nomad_sim.api.jobs.task_states import Json
 from nomad_sim.api.region import error_reply, query_headers
 from nomad_sim.model.agents import Agent
@@ -32,6 +32,8 @@ from nomad_sim.model.world import World
 from nomad_sim.versions import Version
 
 JOB_PREFIX = "/v1/job/"
+ALLOCATION_PREFIX = "/v1/allocation/"
+CLIENT_ALLOCATION_PREFIX = "/v1/client/allocation/"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +64,15 @@ class Query:
         keys = (key for key in self.store.by_key if self.namespace in (ALL_NAMESPACES, key.namespace))
         return [self.store.by_key[key] for key in sorted(keys) if self.can_read(key.namespace)]
 
+    def whole_job(self, job: Job) -> Json:
+        """Return a job with its specification, as the server has it."""
+        return bodies.whole_job(job, self.server.setup.region, self.version, self.world.timing)
+
+    def find_allocation(self, allocation_id: str) -> tuple[Job, Allocation] | None:
+        """Return an allocation with its job, whatever its namespace is; None if it is unknown."""
+        jobs = self.store.by_key.values()
+        return next(((job, each) for job in jobs for each in job.allocations if each.id == allocation_id), None)
+
     def response(self, body: object, index: int) -> ApiResponse:
         """Return a body with the headers of a query."""
         return replace(json_response(body, self.request), headers=query_headers(self.world, self.server, index))
@@ -79,7 +90,7 @@ class Item:
     body: Callable[[], Json]
 
 
-Answer = Callable[[Query], ApiResponse]
+Answer = Callable[[Query], ApiResponse | Pending]
 
 
 def _serve(
@@ -120,14 +131,17 @@ def _list_jobs(query: Query) -> ApiResponse:
 def _list_allocations(query: Query) -> ApiResponse:
     has_task_states = parse_bool(query.request.first("task_states")) is not False
 
+    @cache
+    def whole_job(key: Key) -> Json:
+        return query.whole_job(query.store.by_key[key])
+
     def item(job: Job, allocation: Allocation) -> Item:
-        stub = partial(bodies.allocation_stub, job, allocation)
-        # A filter sees the tasks, even if the answer leaves them out.
+        # A filter sees the job and the tasks, even if the answer leaves them out.
         return Item(
             allocation.id,
             f"{allocation.create_index}.{allocation.id}",
-            fields=partial(stub, has_task_states=True),
-            body=partial(stub, has_task_states=has_task_states),
+            fields=lambda: bodies.whole_allocation(job, allocation, whole_job(job.spec.key)),
+            body=partial(bodies.allocation_stub, job, allocation, has_task_states=has_task_states),
         )
 
     items = (item(job, allocation) for job in query.jobs() for allocation in job.allocations)
@@ -208,7 +222,7 @@ list_evaluations = partial(_serve, _list_evaluations, (READ_JOB,))
 def _specification(job: Job | None, query: Query) -> ApiResponse:
     if job is None:
         return error_response(query.version, 404, "job not found")
-    return query.response(bodies.whole_job(job, query.server.setup.region, query.version), job.modify_index)
+    return query.response(query.whole_job(job), job.modify_index)
 
 
 def _scale(job: Job | None, query: Query) -> ApiResponse:
@@ -243,3 +257,45 @@ def read_job(acl: Acl, world: World, agent: Agent, request: ApiRequest) -> ApiRe
         return answer(query.store.by_key.get(Key(query.namespace, path.removesuffix(suffix))), query)
 
     return _serve(answer_about_job, capabilities, acl, world, agent, request)
+
+
+# Single allocations.
+
+
+def _allocation(query: Query) -> ApiResponse:
+    found = query.find_allocation(query.request.path.removeprefix(ALLOCATION_PREFIX))
+    if found is None:
+        return error_response(query.version, 404, "alloc not found")
+    job, allocation = found
+    if not query.can_read(job.spec.key.namespace):
+        return error_response(query.version, 403, "Permission denied")
+    return query.response(bodies.whole_allocation(job, allocation, query.whole_job(job)), allocation.modify_index)
+
+
+def _check_results(query: Query) -> ApiResponse | Pending:
+    """Return the results of an allocation's checks, for which the server asks the client."""
+    allocation_id, _, resource = query.request.path.removeprefix(CLIENT_ALLOCATION_PREFIX).partition("/")
+    if resource != "checks" or not query.version.runs_checks:
+        return error_response(query.version, 404, "resource not found")
+    found = query.find_allocation(allocation_id)
+    if found is None:
+        return error_response(query.version, 404, f'Unknown allocation "{allocation_id}"')
+    job, allocation = found
+    if not query.can_read(job.spec.key.namespace):
+        return error_response(query.version, 403, "Permission denied")
+    world = query.world
+    client = route_to_client(world, query.server, allocation.node_id, query.request)
+    if isinstance(client, RpcError):
+        return error_response(query.version, 404 if client is NO_PATH_TO_NODE else 500, client.text)
+    if isinstance(client, Pending):
+        return client
+    return json_response(checks.results(job, allocation, world.now, world.timing), query.request)
+
+
+read_allocation = partial(_serve, _allocation, (READ_JOB,))
+
+
+def read_checks(acl: Acl, world: World, agent: Agent, request: ApiRequest) -> ApiResponse | Pending:
+    """Answer a request about the allocation whose ID follows ``CLIENT_ALLOCATION_PREFIX``. It needs no leader."""
+    stale = replace(request, parameters={**request.parameters, "stale": [""]})
+    return _serve(_check_results, (READ_JOB,), acl, world, agent, stale)

@@ -84,8 +84,8 @@ def _judge_health(allocation: Allocation, now: float, timing: Timing) -> Allocat
         return has_lasted and task.behavior is not Behavior.FAILS_CHECK
 
     if all(is_healthy(task) for task in allocation.tasks if task.kind is not TaskKind.PRESTART):
-        return replace(allocation, is_healthy=True)
+        return replace(allocation, is_healthy=True, judged=now)
     if allocation.status != FAILED and now - allocation.watched_since < timing.healthy_deadline:
         return allocation
     noted = tuple(tasks.note(task, now, Happening.UNHEALTHY) for task in allocation.tasks)
-    return replace(allocation, tasks=noted, is_healthy=False)
+    return replace(allocation, tasks=noted, is_healthy=False, judged=now)

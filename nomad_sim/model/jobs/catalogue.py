@@ -6,19 +6,24 @@ from nomad_sim.model.jobs.specs import (
     BATCH,
     SYSTEM,
     Behavior,
+    Check,
     Group,
     Key,
     Reschedule,
     Restart,
     Schedule,
+    Service,
     Spec,
     TaskKind,
 )
 
 _ONE_ATTEMPT = (Group(reschedule=Reschedule.NEVER),)
 
-WEB = Spec(Key("default", "web"), groups=(Group(count=3),), team="web")
-API = Spec(Key("default", "api"), groups=(Group(count=2),), team="web")
+_STOREFRONT = Service("storefront", (Check("alive"), Check("warm", is_readiness=True)))
+_REST_API = Service("rest-api", (Check("alive"),))
+
+WEB = Spec(Key("default", "web"), groups=(Group(count=3, service=_STOREFRONT),), team="web")
+API = Spec(Key("default", "api"), groups=(Group(count=2, service=_REST_API),), team="web")
 PAYMENTS = Spec(Key("shop", "payments"), groups=(Group(count=2, reschedule=Reschedule.NEVER),), team="shop")
 CART = Spec(Key("shop", "cart"), groups=(Group(count=2, tasks=(TaskKind.SIDECAR, TaskKind.MAIN)),), team="shop")
 LOG_SHIPPER = Spec(Key("default", "log-shipper"), SYSTEM, _ONE_ATTEMPT, team="platform")

@@ -38,7 +38,7 @@ class Behavior(Enum):
     EXITS = auto()
     """It exits with an error right after each start."""
     FAILS_CHECK = auto()
-    """It runs, but never becomes healthy."""
+    """It runs, but fails the checks of its group, and so never becomes healthy."""
     LEAKS = auto()
     """It runs and becomes healthy. Whenever it has filled its memory, it is killed."""
     HANGS = auto()
@@ -64,6 +64,23 @@ class Reschedule(Enum):
 
 
 @dataclass(frozen=True, slots=True)
+class Check:
+    """An HTTP check of a service, which the client runs."""
+
+    name: str
+    is_readiness: bool = False
+    """Whether the check has ``on_update = "ignore"``."""
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """The block ``service`` of a group, with the provider ``nomad``."""
+
+    name: str
+    checks: tuple[Check, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Group:
     """A task group, and the behavior of one of its tasks. Its other tasks work."""
 
@@ -78,6 +95,7 @@ class Group:
     reschedule: Reschedule = Reschedule.LATER
     is_too_big: bool = False
     """Whether the group needs more CPU than any client has."""
+    service: Service | None = None
 
     def behavior_in(self, slot: str, task: TaskKind) -> Behavior:
         """Return what a task of the allocation in a slot does."""

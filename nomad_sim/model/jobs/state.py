@@ -94,6 +94,8 @@ class Allocation:
     """Whether the allocation has failed, and the scheduler has noted that it is replaced later."""
     is_healthy: bool | None = None
     """The verdict about the start; None until there is one. Only a new version of the job can change it."""
+    judged: float | None = None
+    """When the client last gave that verdict."""
     is_canary: bool = False
     node_name: str = ""
     next_id: str = ""
@@ -222,6 +224,11 @@ class Job:
         counts.update((allocation.group, allocation.status) for allocation in self.allocations)
         counts.update((group, "queued") for group in self.queued)
         return counts
+
+    def name_of(self, allocation: Allocation) -> str:
+        """Return Nomad's name for an allocation of this job, such as ``web.app[2]``."""
+        number = "0" if self.spec.type == SYSTEM else allocation.slot
+        return f"{self.spec.key.id}.{allocation.group}[{number}]"
 
     def uuid(self, purpose: str) -> str:
         """Return the ID of a part of this job, which is the same for the same purpose."""

@@ -23,6 +23,8 @@ NODE = {"Name": "c1", "TLSEnabled": False, "Drivers": {"exec": {"Events": [{"Cod
         ("any Drivers as _, d { any d.Events as e { e.Code == 1 } }", False),
         ("any Drivers as name { name == exec }", True),
         ("any Meta as _, value { value == 1 }", False),
+        ("Meta is empty and Drivers.exec.Events is not empty", True),
+        ("Meta is not empty or Drivers is empty", False),
     ],
 )
 def test_expression_is_evaluated(expression, expected):
