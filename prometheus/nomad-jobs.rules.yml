@@ -23,7 +23,8 @@ groups:
       #
       # The first part remembers what a restarted exporter cannot know. A problem that was confirmed keeps its labels
       # - while an exporter still reports it, even if that exporter has not confirmed it yet,
-      # - while the job, or all jobs of the region, are unread, and
+      # - while the job, or all jobs of the region, are unread,
+      # - for up to 15 minutes while the service checks that were failing are unknown, and
       # - while a failed periodic job has no result, because Nomad has collected its runs.
       - record: nomad:job_problem:confirmed
         expr: |
@@ -39,6 +40,14 @@ groups:
             or last_over_time(nomad:job_problem:confirmed[5m])
               and on (job, nomad_cluster) (nomad_problem_start_timestamp_seconds{kind="jobs_unread"} or nomad_cluster_jobs_monitored == 0)
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
+            or last_over_time(nomad:job_problem:confirmed[5m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="checks_failing"}[15m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+                nomad_job_state{condition="ok", state!~"stopped|scaled_to_zero|drained"}
+                  and on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="checks_unknown"}
+              )
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                sum without (task_group) (nomad_job_allocations_unknown_checks) == 0
             or last_over_time(nomad:job_problem:confirmed{kind="periodic_job_failed"}[10m])
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
@@ -369,11 +378,13 @@ groups:
             which names the remedy.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
-      # A request fails, jobs stay unknown, or a limit leaves jobs out. Longer than the first reads of a large region take.
+      # A request fails, jobs or their service checks stay unknown, or a limit leaves jobs out. The wait is longer than the
+      # first reads of a large region take.
       - alert: NomadJobsIncomplete
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             last_over_time(nomad_cluster_jobs_incomplete[3m])
+            or last_over_time(nomad_problem_start_timestamp_seconds{kind="checks_unknown", cause!=""}[3m])
             or last_over_time(nomad_cluster_jobs{condition="unknown"}[3m]) > 0
               unless on (job, instance, nomad_cluster, nomad_region)
                 last_over_time(nomad_cluster_jobs_capability{capability="read-job-scaling"}[3m]) == 0
@@ -389,6 +400,8 @@ groups:
             Facts about jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read
             {{- with printf `nomad_cluster_jobs_incomplete{job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}: {{ . | first | label "reason" }}{{ end }}.
+            {{- with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="checks_unknown"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }} {{ . | first | label "summary" }}{{ end }}
           description: >-
             Alerts that need these facts cannot fire. First look: `curl -s localhost:9441/` on the exporter, which names
             the remedy.

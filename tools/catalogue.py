@@ -9,8 +9,10 @@ from typing import Any
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import now
 from nomad_exporter.config.model import build_config
+from nomad_exporter.jobs.checks import allocations
 from nomad_exporter.jobs.read.endpoints import job_list
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.families.discovery import DISCOVERY, OMITTED_TARGETS
@@ -35,11 +37,12 @@ MAIN_REQUESTS: Mapping[Source[Any], Request[Any]] = {
     **{source: source for source in SOURCES},
     NODES: NODE_LIST,
     JOBS: replace(job_list.job_list_request((), now(), None), path=job_list.PATH),
+    CHECKS: replace(allocations.list_request("", frozenset(), JobOptions()), path="/v1/allocations"),
 }
 """The request for the main endpoint of each source, without its query."""
 
-ONE_ENDPOINT_SOURCES = tuple(source for source in ALL_SOURCES if source is not JOBS)
-"""The sources whose answers are decoded from one kind of reply. Jobs are joined from several endpoints."""
+ONE_ENDPOINT_SOURCES = tuple(source for source in ALL_SOURCES if source not in (JOBS, CHECKS))
+"""The sources whose answers are decoded from one kind of reply. Jobs and checks are joined from several endpoints."""
 
 FAMILIES: tuple[Family[Any], ...] = (
     *(family for table in CATALOGUE for family in table),

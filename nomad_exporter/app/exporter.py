@@ -21,6 +21,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.changes.limits import BURST_SECONDS
 from nomad_exporter.changes.log import ChangeLog
 from nomad_exporter.conclusions.problems.sightings import Sightings
+from nomad_exporter.conclusions.region_checks import region_checks
 from nomad_exporter.conclusions.watch import CHECK_SECONDS, Watch
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
@@ -29,6 +30,7 @@ from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CH
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
+from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
@@ -253,14 +255,16 @@ class Exporter:
     def _replace_agents(self, config: Config) -> None:
         self._agents.replace(config.agents)
         self._fleet.apply(config)
-        self._credentials.keep(config.agents)
+        consul = [config.checks.consul] if config.checks.consul else []
+        self._credentials.keep([*config.agents, *consul])
         self._fleet_config = config
 
     def _replace_subjects(self, config: Config) -> None:
         """Configure what is read from regions, and discard what both stores know from sources that are now disabled."""
         self._regions.keep(self._agents.regions())
         find_nodes = partial(self._regions.get, source=NODES)
-        self._regions.configure(subjects(config, self._discoveries, find_nodes))
+        consul = self._fleet.consul.get if self._fleet.consul else None
+        self._regions.configure(subjects(config, self._discoveries, find_nodes, self._find_checks, consul))
         region_sources = [subject.source for subject in self._regions.subjects]
         self._agents.keep([*_agent_sources(config), *region_sources])
         # A subject can also be disabled for some clusters only.
@@ -268,6 +272,9 @@ class Exporter:
             for region in self._agents.regions():
                 if not subject.covers(region):
                     self._agents.clear(subject.source, [server.agent for server in self._agents.servers_of(region)])
+
+    def _find_checks(self, region: RegionKey) -> RegionChecks:
+        return region_checks(region, self._agents, self._regions, self._clock())
 
     def _scheduled_polls(self) -> list[ScheduledPoll]:
         """Return all polls: of discovery, of regions and of agents, in the order in which they first run."""

@@ -29,6 +29,8 @@ class Fleet:
         self._poller: Poller
         self._transports: Mapping[AgentKey, Transport] = {}
         self._polls: Mapping[AgentKey, Sequence[ScheduledPoll]] = {}
+        self.consul: Transport | None = None
+        """The transport to Consul, if Consul is configured."""
 
     def apply(self, config: Config) -> None:
         """Switch to the agents of ``config``. An unchanged agent keeps its connections and its scheduled polls."""
@@ -50,6 +52,15 @@ class Fleet:
         self._polls = polls
         for transport in removed:
             transport.close()
+        self._switch_consul(config.checks.consul)
+
+    def _switch_consul(self, consul: Agent | None) -> None:
+        before = self.consul
+        if before and before.agent == consul:
+            return
+        self.consul = self._connect(consul) if consul else None
+        if before:
+            before.close()
 
     def find_transport(self, agent: Agent) -> Transport | None:
         """Return the transport to an agent, or None if a reload has removed or changed the agent."""
@@ -65,6 +76,8 @@ class Fleet:
         """Close all connections."""
         for transport in self._transports.values():
             transport.close()
+        if self.consul:
+            self.consul.close()
 
     def _schedule_polls(
         self, agent: Agent, sources: Collection[AgentSource[Any]], poll: PollConfig

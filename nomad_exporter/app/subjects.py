@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -11,10 +12,15 @@ from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.node_names import node_names
-from nomad_exporter.jobs.judge.all_jobs import judge_jobs
+from nomad_exporter.jobs.checks.options import CheckOptions, has_acls
+from nomad_exporter.jobs.checks.source import Checks, read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.judge.all_jobs import is_selected, judge_jobs
+from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import Jobs
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.subject import CHECKS, JOBS
+from nomad_exporter.metrics.families.checks import CHECK_METRICS
 from nomad_exporter.metrics.families.jobs import job_metrics
 from nomad_exporter.metrics.families.nodes import NODE_METRICS
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
@@ -25,6 +31,7 @@ from nomad_exporter.nodes.read.model import Nodes, with_names
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.reply import Send
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.subject import Subject
@@ -32,11 +39,24 @@ from nomad_exporter.regions.subject import Subject
 FindNodes = Callable[[RegionKey], Listing[Nodes, JudgedNodes] | None]
 """Returns the newest listing of the nodes of a region."""
 
+FindChecks = Callable[[RegionKey], RegionChecks]
+"""Returns what is known now about the service checks of a region."""
+
+REFRESH_INTERVALS = 1.5
+"""After how many intervals a client is asked again about passing checks. That is in every second read."""
+
 
 def subjects(
-    config: Config, discoveries: Iterable[Discovery] = (), find_nodes: FindNodes = lambda _: None
+    config: Config,
+    discoveries: Iterable[Discovery] = (),
+    find_nodes: FindNodes = lambda _: None,
+    find_checks: FindChecks = lambda _: RegionChecks(),
+    consul: Send | None = None,
 ) -> list[Subject[Any, Any, SubjectMetrics[Any, Any]]]:
-    """Return all subjects under this configuration, including those that are switched off."""
+    """Return all subjects under this configuration, including those that are switched off.
+
+    ``consul`` sends a request to Consul, if Consul is configured.
+    """
     nodes = Subject(
         source=NODES,
         read=lambda session, _server, previous: read_nodes(session, previous),
@@ -57,26 +77,60 @@ def subjects(
         timeout=config.jobs.timeout,
         max_age=config.jobs.max_age,
         metrics=job_metrics(config.jobs.meta_keys),
+        annotate=lambda region, answer: replace(answer, checks=find_checks(region)),
+        annotates_from=CHECKS,
         judge=partial(judge_jobs, config.jobs.critical, muted=config.jobs.muted),
     )
-    return [nodes, jobs]
+    checks = Subject(
+        source=CHECKS,
+        read=partial(_read_checks, config, consul),
+        is_enabled=jobs.is_enabled,
+        clusters=jobs.clusters,
+        interval=config.checks.interval,
+        timeout=config.checks.timeout,
+        max_age=jobs.max_age,
+        metrics=CHECK_METRICS,
+        judge=lambda answer, _previous, _now: sum_checks(answer),
+    )
+    return [nodes, jobs, checks]
 
 
 def _read_jobs(
     config: JobsConfig, find_nodes: FindNodes, session: Session, server: Snapshot, previous: Jobs | None
 ) -> Jobs | Failure:
     """Read the jobs with the options that follow from the configuration, and from what is known about the server."""
-    answer = server.server_answer
     nodes = _recent_nodes(find_nodes, server)
-    options = JobOptions(
+    options = replace(
+        _options_of(server),
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
         eligible_nodes=nodes.eligible_ids if nodes else None,
         nodes_index=nodes.index if nodes else None,
+    )
+    return read_jobs(session, options, previous)
+
+
+def _read_checks(
+    config: Config, consul: Send | None, session: Session, server: Snapshot, previous: Checks | None
+) -> Checks | Failure:
+    options = CheckOptions(
+        jobs=_options_of(server),
+        wants_nomad=config.checks.nomad,
+        has_acls=has_acls(server),
+        consul=consul,
+        is_critical=partial(is_selected, patterns=config.jobs.critical),
+        refresh_seconds=config.checks.interval * REFRESH_INTERVALS,
+    )
+    return read_checks(session, options, previous)
+
+
+def _options_of(server: Snapshot) -> JobOptions:
+    """Return the options that follow from what is known about a server."""
+    answer = server.server_answer
+    return JobOptions(
         has_jobs_token=answer is not None and server.agent.credentials.jobs_token_file is not None,
         version=answer.version if answer else "",
     )
-    return read_jobs(session, options, previous)
 
 
 def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Nodes | None:

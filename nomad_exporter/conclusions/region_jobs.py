@@ -8,11 +8,12 @@ from typing import Any
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.region_checks import checks_age
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap, waiting_gap
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.regions.choice import servers_to_ask
+from nomad_exporter.regions.choice import newest_failure, servers_to_ask
 from nomad_exporter.regions.store import RegionStore
 
 
@@ -38,13 +39,11 @@ def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]
         return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age)
     if not listing.is_fresh(now):
         return RegionJobs(region, _explain_gap(GapReason.OUTDATED, agents.servers_of(region)), age, listing.judgement)
-    return RegionJobs(region, listing.judgement, age)
+    return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now))
 
 
 def _explain_gap(reason: GapReason, servers: Sequence[Snapshot]) -> JobsGap:
-    suitable = servers_to_ask(servers, JOBS)
-    # The server with the newest failure is the last to be asked.
-    failure = suitable[-1][JOBS].failure if suitable else None
+    failure = newest_failure(servers, JOBS)
     if failure:
         return failure_gap(failure, reason)
-    return waiting_gap(reason, can_ask_server=bool(suitable))
+    return waiting_gap(reason, can_ask_server=bool(servers_to_ask(servers, JOBS)))

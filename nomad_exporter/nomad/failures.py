@@ -229,7 +229,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "node:read for /v1/agent/members, node:read for /v1/nodes, "
         "and operator:read for /v1/operator/autopilot/health. "
         "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs for /v1/jobs, and read-job for "
-        "everything else about jobs. "
+        "/v1/allocations and everything else about jobs. "
         "Extend the policy or replace the token; see docs/security.md.",
     ),
     FailureReason.REDIRECT: FailureRow(

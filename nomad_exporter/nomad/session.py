@@ -81,6 +81,10 @@ class Session:
         """The time until the deadline. It is negative after the deadline."""
         return self.timeout - self._clock().since(self.began)
 
+    def branch(self, send: Send, timeout: float) -> Session:
+        """Return a session that sends its requests elsewhere. It begins now, and cannot outlast this session."""
+        return Session(send, self._clock, max(0.0, min(timeout, self.seconds_left)))
+
     def get(self, request: Request[T], *, with_jobs_token: bool = False) -> T | Failure:
         """Send a request unless the deadline has passed, and return its decoded reply."""
         # The first request gets the exact timeout, so that its failure names the duration that the user has set.

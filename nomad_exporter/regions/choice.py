@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.sources import HEALTH, Source
 from nomad_exporter.regions.listing import raft_ids
 
@@ -28,6 +29,13 @@ def servers_to_ask(servers: Sequence[Snapshot], source: Source[Any]) -> list[Sna
 
     suitable = [server for server in _of_largest_cluster(servers) if _has_current_state(server)]
     return sorted(suitable, key=rank)
+
+
+def newest_failure(servers: Sequence[Snapshot], source: Source[Any]) -> Failure | None:
+    """Return the newest failure of a read of ``source``, among the ``servers`` that can be asked."""
+    suitable = servers_to_ask(servers, source)
+    # The server with the newest failure is the last to be asked.
+    return suitable[-1][source].failure if suitable else None
 
 
 def _of_largest_cluster(servers: Sequence[Snapshot]) -> list[Snapshot]:

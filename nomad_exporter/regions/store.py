@@ -63,8 +63,7 @@ class RegionStore(Generic[R]):
             for (region, source), entry in tuple(self._entries.items()):
                 subject = self._subjects.get(source)
                 if subject and subject.covers(region):
-                    old = entry.listing
-                    self._put(region, subject, old.answer, old.requested, old.answered, old.server)
+                    self._judge_again(entry.listing, subject)
                 else:
                     del self._entries[region, source]
 
@@ -85,7 +84,16 @@ class RegionStore(Generic[R]):
             newest = self.get(region, subject.source)
             if newest and reading.began.since(newest.requested) < 0:
                 return None
-            return self._put(region, subject, reading.outcome, reading.began, reading.ended, server)
+            entry = self._put(region, subject, reading.outcome, reading.began, reading.ended, server)
+            for other in self._subjects.values():
+                listing = self.get(region, other.source)
+                if listing and other.annotates_from is subject.source:
+                    self._judge_again(listing, other)
+            return entry
+
+    def _judge_again(self, listing: Listing[A, J], subject: Subject[A, J, Any]) -> None:
+        """Annotate and judge an answer once more. Its age stays as it is. The caller holds the lock."""
+        self._put(listing.region, subject, listing.answer, listing.requested, listing.answered, listing.server)
 
     def _put(
         self,

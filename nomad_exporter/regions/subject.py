@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import RegionKey
@@ -54,6 +54,8 @@ class Subject(Generic[A, J, M]):
 
     If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
     """
+    annotates_from: Source[Any] | None = None
+    """The subject from which ``annotate`` takes what it adds. After each of its reads, this subject is judged again."""
     judge: Callable[[A, J | None, float], J]
     """Returns the judgement of an answer, given the previous judgement or None, and the Unix time of the read."""
 

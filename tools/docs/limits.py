@@ -11,6 +11,8 @@ from nomad_exporter.base import backoff, credential_files, durations, log_queue,
 from nomad_exporter.changes import limits as log_limits
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
+from nomad_exporter.jobs.checks import consul
+from nomad_exporter.jobs.checks import nomad as nomad_checks
 from nomad_exporter.jobs.judge import cron, cron_dialect
 from nomad_exporter.jobs.read.endpoints import allocations, dispatched, job_list
 from nomad_exporter.jobs.read.endpoints.fields import NAME_LIMIT
@@ -102,6 +104,16 @@ LIMITS = (
     Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "a missed launch is not detected"),
     Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "a missed launch is not detected"),
     Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
+    Limit(
+        "requests for [Nomad's own checks](checks.md#limits) in one read",
+        f"{nomad_checks.MAX_REQUESTS:,}",
+        "the next reads ask about the other allocations in turn",
+    ),
+    Limit(
+        "body of a response from Consul, before and after decompression",
+        format_size(consul.BODY_LIMIT),
+        "the results of Consul's checks are unknown",
+    ),
     Limit(
         "repeated requests of one kind in one read, about jobs that can change without moving an index",
         f"{MAX_UNSETTLED:,}",

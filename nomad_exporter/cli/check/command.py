@@ -222,7 +222,7 @@ def _check(
         from nomad_exporter.jobs.report.selection import select_jobs
 
         jobs = select_jobs(job=job, namespace=namespace, region=region)
-        report = run_jobs_check(selection, jobs, config.poll.timeout, check_timeout or JOBS_TIMEOUT, wait_seconds)
+        report = run_jobs_check(selection, jobs, config, check_timeout or JOBS_TIMEOUT, wait_seconds)
         return _print_jobs(report, warn=warn, as_json=as_json)
 
     from nomad_exporter.cli.check.result import format_json, format_text

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from nomad_exporter.conclusions.problems.causes import connect_causes
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.of_agents import problems_of_agents
+from nomad_exporter.conclusions.problems.of_checks import problems_of_checks
 from nomad_exporter.conclusions.problems.of_clusters import problems_of_clusters
 from nomad_exporter.conclusions.problems.of_critical_jobs import problems_of_critical_jobs
 from nomad_exporter.conclusions.problems.of_exporter import problems_of_exporter
@@ -23,6 +24,7 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_scheduler,
     problems_of_critical_jobs,
     problems_of_jobs,
+    problems_of_checks,
     problems_of_exporter,
 )
 

@@ -112,6 +112,7 @@ class Kind(Enum):
     JOB_UNREAD = KindRow(
         _UNKNOWN, "the state of job {names} is unknown{place}", "the state of {count} jobs is unknown{place}"
     )
+    CHECKS_UNKNOWN = KindRow(_UNKNOWN, "the results of service checks{place} are unknown")
     TOKEN_EXCESS = KindRow(_NOTICE, "clients of {regions} receive a token that may do too much")
     POLL_FAILING = KindRow(_NOTICE, "polls of {names} fail{place}")
 
@@ -125,6 +126,7 @@ class Kind(Enum):
 
     NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
     JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")
+    CHECKS_NOT_MONITORED = KindRow(_NOTICE, "not all service checks{place} are monitored")
 
     @property
     def label(self) -> str:
@@ -135,5 +137,5 @@ class Kind(Enum):
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 """The kinds in which a region has no leader that works."""
 
-NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED)
+NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED, Kind.CHECKS_NOT_MONITORED)
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

@@ -75,8 +75,8 @@ _LOSSES: Mapping[Capability, _Loss] = {
     ),
     Capability.READ_JOB: _Loss(
         Severity.NOTICE,
-        "the causes of faults, crash loops, interrupted runs, deployments, overdue and disabled periodic jobs, "
-        "and system jobs that are missing on a node",
+        "the causes of faults, crash loops, failing service checks, interrupted runs, deployments, overdue and "
+        "disabled periodic jobs, and system jobs that are missing on a node",
         "To detect them, the token in --nomad.jobs-token-file must have read-job.",
     ),
 }
@@ -176,15 +176,15 @@ def _is_forgotten(read: _Read, judged: JudgedJob, deployment: Deployment) -> boo
 
 
 def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since, is_certain: bool | None) -> Problem:
-    details = f"{judged.verdict.summary}."
+    message = f"{judged.verdict.summary}."
     return Problem(
         kind=kind,
         region=region,
         name=str(judged.job.key),
         about=About(job_key=judged.job.key, job=judged, is_muted=judged.is_muted),
         since=since,
-        message=f"{details} This is a critical job." if judged.is_critical else details,
-        details=details,
+        message=f"{message} This is a critical job." if judged.is_critical else message,
+        details=f"{judged.verdict.summary_for_label}.",
         remedy=judged.verdict.remedy_in(region.name),
         is_confirmed=is_certain,
     )

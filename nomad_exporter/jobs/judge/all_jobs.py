@@ -10,9 +10,10 @@ from typing import NamedTuple
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.patience import has_stayed_down
-from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition
+from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
-from nomad_exporter.jobs.read.model import Job, JobKey, Jobs
+from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
+from nomad_exporter.jobs.read.model import JobKey, Jobs
 
 
 class _Patterns(NamedTuple):
@@ -33,13 +34,14 @@ def judge_jobs(
     if jobs.memory is not None:
         jobs = replace(jobs, memory=None)
     if previous is None or (previous.jobs.obstacle and not jobs.obstacle):
-        by_key = {key: _judge_new(patterns, job, now, is_first_read=True) for key, job in jobs.by_key.items()}
+        by_key = {key: _judge_new(patterns, jobs, key, now, is_first_read=True) for key in jobs.by_key}
         return _summarize(patterns, jobs, by_key, now)
 
     # A reload can change the patterns. After a step of the clock back, a deadline that had passed may lie ahead again.
     can_reuse = patterns == (previous.critical, previous.muted) and now >= previous.judged_at
     has_same_jobs = jobs.by_key is previous.jobs.by_key or not (jobs.by_key or previous.by_key)
-    if can_reuse and has_same_jobs and now < previous.valid_until:
+    has_same_checks = jobs.checks.by_job == previous.jobs.checks.by_job
+    if can_reuse and has_same_jobs and has_same_checks and now < previous.valid_until:
         if _is_equal_except_for_jobs(jobs, previous.jobs):
             return previous
         return replace(previous, jobs=jobs)
@@ -48,11 +50,11 @@ def judge_jobs(
     for key, job in jobs.by_key.items():
         old = previous.by_key.get(key)
         if old is None:
-            by_key[key] = _judge_new(patterns, job, now, is_first_read=False)
-        elif can_reuse and old.job is job and now < old.verdict.valid_until:
+            by_key[key] = _judge_new(patterns, jobs, key, now, is_first_read=False)
+        elif can_reuse and old.job is job and old.checks == _checks_of(jobs, key) and now < old.verdict.valid_until:
             by_key[key] = old
         else:
-            by_key[key] = _follow(old, _judge_new(patterns, job, now, is_first_read=False))
+            by_key[key] = _follow(old, _judge_new(patterns, jobs, key, now, is_first_read=False))
     return _summarize(patterns, jobs, by_key, now)
 
 
@@ -67,12 +69,19 @@ def is_selected(key: JobKey, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(str(key), pattern) for pattern in patterns)
 
 
-def _judge_new(patterns: _Patterns, job: Job, now: float, *, is_first_read: bool) -> JudgedJob:
-    verdict = judge_job(job, now)
+def _checks_of(jobs: Jobs, key: JobKey) -> JobChecks:
+    return jobs.checks.by_job.get(key, NO_CHECKS)
+
+
+def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_first_read: bool) -> JudgedJob:
+    job = jobs.by_key[key]
+    checks = _checks_of(jobs, key)
+    verdict = judge_job(job, now, checks)
     began = verdict.trouble.began if verdict.trouble else 0.0
     return JudgedJob(
         job=job,
         verdict=verdict,
+        checks=checks,
         is_critical=is_selected(job.key, patterns.critical),
         is_muted=is_selected(job.key, patterns.muted),
         since=now,
@@ -84,12 +93,15 @@ def _judge_new(patterns: _Patterns, job: Job, now: float, *, is_first_read: bool
 
 def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
-    if (new.job, new.verdict, new.is_critical, new.is_muted) == (old.job, old.verdict, old.is_critical, old.is_muted):
+    has_same_facts = (new.job, new.checks, new.verdict) == (old.job, old.checks, old.verdict)
+    if has_same_facts and (new.is_critical, new.is_muted) == (old.is_critical, old.is_muted):
         return old
     conditions = {old.verdict.condition, new.verdict.condition}
     if len(conditions) > 1 and conditions != RUNS_NOWHERE:
         # While the job was unread, it may have been in its new condition already.
-        return replace(new, is_since_first_read=old.verdict.condition is Condition.UNKNOWN)
+        was_unread = old.verdict.condition is Condition.UNKNOWN
+        had_unknown_checks = new.verdict.state is JobState.CHECKS_FAILING and old.checks.unknown > 0
+        return replace(new, is_since_first_read=was_unread or had_unknown_checks)
     if new.verdict.state is old.verdict.state:
         new = replace(new, state_since=old.state_since, first_failure=min(old.first_failure, new.first_failure))
     return replace(

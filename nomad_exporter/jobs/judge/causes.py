@@ -16,6 +16,7 @@ class Look(Enum):
 
     LOGS = auto()
     ALLOCATION = auto()
+    CHECKS = auto()
     NODE = auto()
 
 
@@ -51,6 +52,16 @@ CAUSES: Mapping[Cause, CauseRow] = {
     Cause.UNHEALTHY: CauseRow(
         "an allocation did not become healthy in time",
         "Read the checks and the events of the allocation. If it only starts slowly, raise its healthy_deadline.",
+    ),
+    Cause.NOMAD_CHECK: CauseRow(
+        "a service check that Nomad runs keeps failing",
+        "Read the output of the check, and then the log of the task. Also check what the service depends on.",
+        Look.CHECKS,
+    ),
+    Cause.CONSUL_CHECK: CauseRow(
+        "a service check that Consul runs keeps failing",
+        "Read the output of the check in Consul (consul watch -type=checks), and then the log of the task. Also check "
+        "what the service depends on.",
     ),
     Cause.DRIVER: CauseRow(
         "the driver could not start {task}",

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from nomad_exporter.jobs.judge.batch import judge_batch
+from nomad_exporter.jobs.judge.checks import with_checks
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
 from nomad_exporter.jobs.judge.periodic import judge_periodic
 from nomad_exporter.jobs.judge.runs import judge_parameterized
 from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKind
 
 
-def judge_job(job: Job, now: float) -> JobVerdict:
+def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict:
     """Return the verdict about a job at the Unix timestamp ``now``.
 
     If facts are missing, a fault that the other facts show is still reported, but the job is never ok.
@@ -20,7 +22,7 @@ def judge_job(job: Job, now: float) -> JobVerdict:
     # A stopped job keeps its counts, its deployment and its schedule, and can have any status.
     if job.is_stopped:
         return build_verdict(job.key, Diagnosis(JobState.STOPPED), "stopped")
-    verdict = _judge_by_kind(job, now)
+    verdict = with_checks(_judge_by_kind(job, now), job, checks)
     if verdict.ok and not job.is_read:
         unread = Diagnosis(JobState.UNREAD)
         return build_verdict(job.key, unread, "not read completely", valid_until=verdict.valid_until)

@@ -6,8 +6,7 @@ import math
 from collections.abc import Mapping
 
 from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
-from nomad_exporter.jobs.judge.verdict import JudgedJob
-from nomad_exporter.jobs.read.model import JobKind
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase
 
 # Jobs are read every 30 seconds by default. Most waits are five seconds shorter than a multiple of that interval, so
@@ -30,8 +29,6 @@ LOOP = 105.0
 
 If a task fails twice and then keeps running, its loop ends before this wait is over.
 """
-
-_LASTING_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
 
 _BY_STATE: Mapping[JobState, float] = {
     JobState.GIVEN_UP: SECOND_READ,
@@ -63,7 +60,9 @@ def is_confirmed(judged: JudgedJob, read_at: float, now: float, *, is_autoscaled
     verdict = judged.verdict
     if judged.has_stayed_down:
         return True
-    if verdict.state is JobState.CRASH_LOOPING and judged.job.kind in _LASTING_KINDS:
+    if verdict.failing_check and any(group.is_confirmed for group in judged.checks.groups):
+        return True
+    if verdict.state is JobState.CRASH_LOOPING and judged.job.kind in LASTING_KINDS:
         return _is_lasting_loop(judged, read_at, now)
     if verdict.condition is Condition.DOWN and read_at - judged.since >= REPLACEMENT:
         return True
@@ -103,7 +102,7 @@ def _while_unplaceable(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     verdict = judged.verdict
     if verdict.condition is Condition.DOWN or verdict.cause is Cause.NO_MATCH:
         return SECOND_READ
-    if judged.job.kind not in _LASTING_KINDS:
+    if judged.job.kind not in LASTING_KINDS:
         return SLOW_START
     # The job still runs, and a client may be on its way: one that reboots, or one that an autoscaler adds.
     if verdict.cause in EVICTIONS or is_autoscaled:

@@ -24,6 +24,8 @@ class GapReason(StrEnum):
     """No read has succeeded yet."""
     OUTDATED = "outdated"
     """The newest successful read is too old."""
+    CHECKS_UNKNOWN = "checks_unknown"
+    """The jobs have verdicts, but the results of some of their service checks could not be read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +49,9 @@ class RegionJobs:
 
     outdated: JudgedJobs | None = None
     """The last verdicts, if they are too old to answer a question."""
+
+    checks_age: float | None = None
+    """The seconds since the oldest known result of a service check was read, or None if no result is known."""
 
     @property
     def last_known(self) -> JudgedJobs | None:

@@ -58,6 +58,8 @@ class JobRemedy(NamedTuple):
             case Look.LOGS:
                 options["task"] = trouble.task
                 return nomad_command("alloc logs -stderr", allocation, region=region, options=options)
+            case Look.CHECKS:
+                return nomad_command("alloc checks", allocation, region=region, options=options)
             case Look.NODE:
                 return nomad_command("node status", trouble.origin.node_id[:_SHORT_ID], region=region)
             case Look.ALLOCATION:

@@ -42,8 +42,8 @@ _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
 }
 
 _NOT_MONITORED: Mapping[JobKind, str] = {
-    JobKind.SERVICE: "tasks and deployments are not monitored",
-    JobKind.SYSTEM: "tasks and failures on single nodes are not monitored",
+    JobKind.SERVICE: "tasks, checks and deployments are not monitored",
+    JobKind.SYSTEM: "tasks, checks and failures on single nodes are not monitored",
 }
 """What a job that seems to run well may hide from a token without ``read-job``."""
 

@@ -11,17 +11,27 @@ class Condition(StrEnum):
     """How much of a job is affected, the worst first. The value is the label ``condition`` of ``nomad_job_state``."""
 
     DOWN = "down"
-    """A task group of a service or system job should run, and has no allocation that runs steadily or starts."""
+    """A task group of a service or system job should run, and has no allocation that runs steadily or starts.
+
+    So is a task group whose running allocations all fail a service check.
+    """
     STARTING = "starting"
     """Such a task group has no running allocation, but an allocation is starting."""
     DEGRADED = "degraded"
-    """Every task group runs, but with fewer allocations than it should."""
+    """Every task group runs, but with fewer allocations than it should, or some of them fail a service check."""
     FAULTY = "faulty"
     """No allocation of a service is missing, but something else went wrong: a deployment, a run or a batch job."""
     UNKNOWN = "unknown"
     """Facts about the job were not read."""
     OK = "ok"
 
+    @property
+    def rank(self) -> int:
+        """The position among all conditions. The worst condition has the rank 0."""
+        return _RANKS[self]
+
+
+_RANKS = {condition: rank for rank, condition in enumerate(Condition)}
 
 RUNS_NOWHERE = frozenset({Condition.DOWN, Condition.STARTING})
 """The conditions in which a task group runs nowhere. A job can alternate between them."""
@@ -57,6 +67,7 @@ class JobState(StrEnum):
     PARTLY_RUNNING = "partly_running"
     REPLACING = "replacing"
     MISSING_ON_NODE = "missing_on_node"
+    CHECKS_FAILING = "checks_failing"
     UNHEALTHY = "unhealthy"
     DEPLOYMENT_STUCK = "deployment_stuck"
     DEPLOYMENT_FAILED = "deployment_failed"
@@ -190,6 +201,13 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "Nomad does not reschedule system jobs. Find out why the allocation failed, fix the cause, and run the job "
         "again.",
         SYSTEM_JOB_SEQUEL,
+    ),
+    JobState.CHECKS_FAILING: StateRow(
+        (Condition.DOWN, Condition.DEGRADED),
+        "Allocations run and have started, but keep failing a service check. The job is down if all running "
+        "allocations of a task group do so.",
+        "Read the output of the check, and then the log of the task.",
+        "Nomad restarts the task only if the check has a check_restart.",
     ),
     JobState.UNHEALTHY: StateRow(
         _BY_COUNTS,

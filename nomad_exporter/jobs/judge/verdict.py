@@ -11,6 +11,7 @@ from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.judge.remedy import JobRemedy
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import join_fragments
+from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Jobs
 from nomad_exporter.jobs.read.troubles import Cause, Trouble
 from nomad_exporter.reports.remedy import Remedy
@@ -18,7 +19,8 @@ from nomad_exporter.reports.remedy import Remedy
 IDLE_STATES = frozenset({JobState.STOPPED, JobState.SCALED_TO_ZERO, JobState.DRAINED, JobState.DISABLED})
 """The states of a job that does not run because somebody has decided so."""
 
-_RANKS = {condition: rank for rank, condition in enumerate(Condition)}
+LASTING_KINDS = (JobKind.SERVICE, JobKind.SYSTEM)
+"""The kinds of jobs that should run all the time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,6 +33,8 @@ class JobVerdict:
     """What was measured, as a fragment without the job's name: ``0 of 2 running``."""
     explanation: str = ""
     """Why that is so, as a fragment: ``Nomad has given up``. Empty if there is nothing to add."""
+    failing_check: str = ""
+    """The names of a failing check and of its service, as a fragment. They must not become part of a label."""
     trouble: Trouble | None = None
     """The cause of a broken job, with the task that it concerns. None if the job is not broken."""
     next_step: JobRemedy | None = None
@@ -53,6 +57,13 @@ class JobVerdict:
     @property
     def summary(self) -> str:
         """The finding and its explanation, as a fragment: ``0 of 2 running; Nomad has given up``."""
+        if self.failing_check:
+            return f"{self.summary_for_label} ({self.failing_check})"
+        return self.summary_for_label
+
+    @property
+    def summary_for_label(self) -> str:
+        """The summary without the names of a check and its service."""
         return join_fragments(self.finding, self.explanation)
 
     def remedy_in(self, region: str) -> Remedy | None:
@@ -68,6 +79,7 @@ class JudgedJob:
 
     job: Job
     verdict: JobVerdict
+    checks: JobChecks = NO_CHECKS
     is_critical: bool = False
     """Whether ``--verdict.critical-jobs`` selects the job."""
     is_muted: bool = False
@@ -106,6 +118,12 @@ class Tally:
     """The jobs that should run, and have a deployment that has not succeeded."""
     kinds_without_details: frozenset[JobKind]
     """The kinds of the jobs that should run, and were judged without the facts that need ``read-job``."""
+    can_have_checks: bool = False
+    """Whether a service or a system job should run. The checks of other jobs are not judged."""
+    with_unknown_checks: tuple[JudgedJob, ...] = ()
+    """The jobs that should run, and have allocations whose checks are unknown. Those with a failed read come first."""
+    unknown_checks: int = 0
+    """The number of these allocations."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -139,7 +157,7 @@ class JudgedJobs:
 
 def severity_rank(judged: JudgedJob) -> int:
     """Return the position of a job's condition among all conditions. The worst condition has the rank 0."""
-    return _RANKS[judged.verdict.condition]
+    return judged.verdict.condition.rank
 
 
 def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
@@ -148,12 +166,17 @@ def tally_jobs(jobs: Collection[JudgedJob]) -> Tally:
     active = [judged for judged in jobs if judged.verdict.state not in IDLE_STATES]
     not_ok = [judged for judged in active if not judged.verdict.ok]
     not_ok.sort(key=lambda judged: (severity_rank(judged), judged.job.key))
+    with_unknown_checks = [judged for judged in active if judged.checks.groups and judged.checks.unknown]
+    with_unknown_checks.sort(key=lambda judged: judged.checks.failure is None)
     return Tally(
         counts={condition: counts[condition] for condition in Condition},
         idle=len(jobs) - len(active),
         not_ok=tuple(not_ok),
         with_deployment=tuple(judged for judged in active if judged.job.deployment),
         kinds_without_details=frozenset(judged.job.kind for judged in active if not judged.job.has_details),
+        can_have_checks=any(judged.job.kind in LASTING_KINDS for judged in active),
+        with_unknown_checks=tuple(with_unknown_checks),
+        unknown_checks=sum(judged.checks.unknown for judged in with_unknown_checks),
     )
 
 

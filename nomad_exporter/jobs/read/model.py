@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
+from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.troubles import Trouble
 from nomad_exporter.nomad.failures import Failure
 
@@ -262,6 +263,8 @@ class Jobs:
     """The namespaces in which jobs were seen, each with the capabilities that were denied there."""
     backlog: Backlog | None = None
     """None if no work has waited for long, or if the token lacks ``read-job``."""
+    checks: RegionChecks = field(default_factory=RegionChecks)
+    """The results of service checks. They are a subject of their own, and are added after the read of jobs."""
     obstacle: Obstacle | None = None
     failure: Failure | None = None
     """The first failure of a request after the list of jobs. The facts of that request are missing."""

@@ -42,7 +42,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
 
-__all__ = ["OBSTACLES", "JobOptions", "read_jobs"]
+__all__ = ["OBSTACLES", "JobOptions", "is_too_old", "read_jobs"]
 
 OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
@@ -77,7 +77,7 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     these jobs.
     """
     before: Memory = previous.memory if previous and previous.memory else Memory()
-    if _is_too_old(options.version):
+    if is_too_old(options.version):
         return _blocked_by(Obstacle.VERSION, options, before)
     job_session = JobSession(session, options)
     job_list = read_job_list(job_session, options.meta_keys, before.answers.job_list if before.answers else None)
@@ -104,7 +104,7 @@ def read_jobs(session: Session, options: JobOptions, previous: Jobs | None) -> J
     )
 
 
-def _is_too_old(version: str) -> bool:
+def is_too_old(version: str) -> bool:
     """Return whether Nomad is known to be too old. An unknown version is not."""
     numbers = major_and_minor(version)
     return len(numbers) == 2 and numbers < OLDEST_VERSION

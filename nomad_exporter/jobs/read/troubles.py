@@ -15,6 +15,8 @@ class Cause(StrEnum):
     OUT_OF_MEMORY = "out_of_memory"
     CHECK_RESTART = "check_restart"
     UNHEALTHY = "unhealthy"
+    NOMAD_CHECK = "nomad_check"
+    CONSUL_CHECK = "consul_check"
 
     DRIVER = "driver"
     IMAGE = "image"

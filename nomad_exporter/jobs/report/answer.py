@@ -4,7 +4,7 @@
 
 1. The selection is ambiguous: there is no answer.
 2. A selected job is known to be broken: no.
-3. A selected job, or a region that may have one, was not read: there is no answer.
+3. A selected job, its monitored checks, or a region that may have such a job, was not read: there is no answer.
 4. The selection names something that does not exist: there is no answer.
 5. Otherwise: yes.
 """
@@ -50,6 +50,8 @@ class JobsReport:
     """Whether the message of the answer says all that the messages in ``failing`` say."""
     age: float | None = None
     """The seconds since the oldest of the reads that the report rests on; None if there was no read."""
+    checks_age: float | None = None
+    """The seconds since the oldest known result of a service check in the selected regions was read."""
 
     @property
     def state(self) -> CheckState:
@@ -100,12 +102,13 @@ def report_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> JobsR
         omitted=_count_omitted(survey, failing, gaps),
         is_answer_enough=not has_unquoted_jobs and len(gaps) <= 1,
         age=age,
+        checks_age=max((region.checks_age for region in selected if region.checks_age is not None), default=None),
     )
 
 
 def _without_explained(survey: Survey) -> list[PlacedJob]:
     """Return the jobs that are not ok, except the unread jobs of a region whose gap says why they are unread."""
-    with_gap = {region for region, _ in survey.gaps}
+    with_gap = {region for region, gap in survey.gaps if gap.reason is not GapReason.CHECKS_UNKNOWN}
     return [
         placed
         for placed in survey.not_ok

@@ -9,8 +9,9 @@ from typing import Any
 from nomad_exporter.base.text import printable
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.jobs.judge.states import Condition, JobState
-from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JudgedJob
-from nomad_exporter.jobs.read.model import Deployment, Group, JobKind
+from nomad_exporter.jobs.judge.verdict import IDLE_STATES, LASTING_KINDS, JudgedJob
+from nomad_exporter.jobs.read.check_results import GroupChecks
+from nomad_exporter.jobs.read.model import Deployment, Group
 from nomad_exporter.jobs.report.selection import PlacedJob
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
@@ -30,6 +31,7 @@ _GAPS: Mapping[GapReason, str] = {
     GapReason.NOT_MONITORED: "are not monitored",
     GapReason.UNREAD: "have not been fully read",
     GapReason.OUTDATED: "are outdated",
+    GapReason.CHECKS_UNKNOWN: "may have services that do not answer",
 }
 
 
@@ -116,8 +118,9 @@ def _job_details(judged: JudgedJob) -> Mapping[str, Any]:
     trouble = judged.verdict.trouble
     if trouble:
         details.update(cause=trouble.cause, task_group=trouble.group or None, task=trouble.task or None)
-    if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
-        details["groups"] = [_group_details(group) for group in job.groups[:MAX_ENTRIES]]
+    if job.kind in LASTING_KINDS:
+        checks = {group.name: group for group in judged.checks.groups}
+        details["groups"] = [_group_details(group, checks.get(group.name)) for group in job.groups[:MAX_ENTRIES]]
     if job.deployment:
         details["deployment"] = deployment_details(job.deployment)
     if job.runs:
@@ -127,7 +130,7 @@ def _job_details(judged: JudgedJob) -> Mapping[str, Any]:
     return _known(details)
 
 
-def _group_details(group: Group) -> Mapping[str, Any]:
+def _group_details(group: Group, checks: GroupChecks | None) -> Mapping[str, Any]:
     return _known(
         {
             "task_group": group.name,
@@ -135,6 +138,8 @@ def _group_details(group: Group) -> Mapping[str, Any]:
             "running": group.running,
             "starting": group.starting,
             "queued": group.queued,
+            "failing_checks": checks.failing if checks else None,
+            "unknown_checks": checks.unknown if checks else None,
         }
     )
 

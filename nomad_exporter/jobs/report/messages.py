@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from nomad_exporter.base.text import format_list, list_known
+from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import DeploymentStatus
@@ -17,6 +18,7 @@ _ASPECTS: Mapping[Aspect, str] = {
     Aspect.ALLOCATIONS: "crash loops and interrupted runs",
     Aspect.DEPLOYMENTS: "deployments",
     Aspect.SCHEDULES: "whether periodic jobs launch on time",
+    Aspect.SERVICE_CHECKS: "service checks",
     Aspect.SYSTEM_JOB_NODES: "whether system jobs are missing on a node",
 }
 
@@ -86,12 +88,14 @@ def describe_limits(survey: Survey, selection: JobSelection) -> Iterator[str]:
     if len(survey.gaps) > 1:
         others = [f"{region.full_name} ({gap.reason})" for region, gap in survey.gaps[1:]]
         yield f"Also without an answer: {format_list(others)}."
-    if survey.not_checked and selection.job:
+    if survey.without_read_job and selection.job:
         # The verdict of a job that seems to run well already says what is not monitored.
         yield "Facts that need the capability read-job were not read."
-    elif survey.not_checked:
-        aspects = ", ".join(_ASPECTS[aspect] for aspect in survey.not_checked)
+    elif survey.without_read_job:
+        aspects = ", ".join(_ASPECTS[aspect] for aspect in survey.without_read_job)
         yield f"Not checked, because that needs the capability read-job: {aspects}."
+    for omission in survey.omissions:
+        yield OMISSIONS[omission].message
 
 
 def describe_regions(survey: Survey) -> str:

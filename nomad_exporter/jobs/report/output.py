@@ -21,6 +21,8 @@ def jobs_to_dict(report: JobsReport) -> Mapping[str, Any]:
     ages = {}
     if report.age is not None:
         ages["jobs"] = report.age
+    if report.checks_age is not None:
+        ages["checks"] = report.checks_age
     details = {**report.answer.details, **_survey_details(report.survey)}
     answer = report.answer._replace(details=details, ages=ages)
     return {**to_dict(answer), "failing": [to_dict(failing) for failing in report.failing]}

@@ -6,9 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.judge.verdict import JudgedJobs, Tally, severity_rank
+from nomad_exporter.jobs.read.check_results import Omission
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.report.entries import MAX_ENTRIES
 from nomad_exporter.jobs.report.selection import JobSelection, PlacedJob, seen_namespaces, tally_selected
@@ -18,11 +20,15 @@ from nomad_exporter.reports.remedy import Remedy
 
 
 class Aspect(StrEnum):
-    """What can be checked only with the capability ``read-job``. The value occurs in ``details.not_checked``."""
+    """What can be checked only with the capability ``read-job``. The value occurs in ``details.not_checked``.
+
+    Service checks can also be left out because of a setting.
+    """
 
     ALLOCATIONS = "allocations"
     DEPLOYMENTS = "deployments"
     SCHEDULES = "schedules"
+    SERVICE_CHECKS = "service_checks"
     SYSTEM_JOB_NODES = "system_job_nodes"
 
 
@@ -30,6 +36,7 @@ _KINDS: Mapping[Aspect, frozenset[JobKind]] = {
     Aspect.ALLOCATIONS: frozenset(JobKind),
     Aspect.DEPLOYMENTS: frozenset({JobKind.SERVICE, JobKind.SYSTEM}),
     Aspect.SCHEDULES: frozenset({JobKind.PERIODIC}),
+    Aspect.SERVICE_CHECKS: frozenset({JobKind.SERVICE, JobKind.SYSTEM}),
     Aspect.SYSTEM_JOB_NODES: frozenset({JobKind.SYSTEM}),
 }
 """The kinds of jobs that have each aspect."""
@@ -58,7 +65,10 @@ class Survey:
     """The first jobs with a deployment that has not succeeded."""
     deployments: int
     """The number of all such jobs."""
-    not_checked: Sequence[Aspect]
+    without_read_job: Sequence[Aspect]
+    """What was not checked, because the token lacks ``read-job``."""
+    omissions: Sequence[Omission]
+    """Why service checks that the selected jobs may have are not monitored."""
     namespaces: Sequence[str]
     """The first namespaces in which any job was seen."""
 
@@ -66,6 +76,12 @@ class Survey:
     def total(self) -> int:
         """The number of selected jobs."""
         return sum(self.counts.values())
+
+    @property
+    def not_checked(self) -> Sequence[Aspect]:
+        """What the answer does not cover, for any reason."""
+        omitted = [Aspect.SERVICE_CHECKS] if self.omissions else []
+        return [aspect for aspect in Aspect if aspect in self.without_read_job or aspect in omitted]
 
     @property
     def has_several_regions(self) -> bool:
@@ -77,6 +93,7 @@ def survey_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> Surve
     """Return the survey of the selected jobs in these regions."""
     tallies: list[tuple[RegionKey, Tally]] = []
     gaps: list[tuple[RegionKey, JobsGap]] = []
+    omissions: list[Omission] = []
     for region in regions:
         if isinstance(region.known, JobsGap):
             gaps.append((region.region, region.known))
@@ -86,7 +103,9 @@ def survey_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> Surve
             continue
         tally = tally_selected(region.known, selection)
         tallies.append((region.region, tally))
-        gap = _find_partial_gap(region.known, tally, selection)
+        if tally.can_have_checks:
+            omissions += region.known.jobs.checks.omissions.values()
+        gap = _find_partial_gap(region.known, tally, selection) or _find_gap_in_checks(region.known, tally)
         if gap:
             gaps.append((region.region, gap))
     not_ok = [PlacedJob(key, job) for key, tally in tallies for job in tally.not_ok[:MAX_ENTRIES]]
@@ -100,7 +119,8 @@ def survey_jobs(regions: Sequence[RegionJobs], selection: JobSelection) -> Surve
         not_ok=not_ok[:MAX_ENTRIES],
         with_deployment=with_deployment[:MAX_ENTRIES],
         deployments=sum(len(tally.with_deployment) for _, tally in tallies),
-        not_checked=[aspect for aspect in Aspect if any(_lacks(tally, aspect) for _, tally in tallies)],
+        omissions=list(dict.fromkeys(omissions)),
+        without_read_job=[aspect for aspect in Aspect if any(_lacks(tally, aspect) for _, tally in tallies)],
         namespaces=seen_namespaces(regions),
     )
 
@@ -125,3 +145,10 @@ def _find_partial_gap(known: JudgedJobs, tally: Tally, selection: JobSelection) 
     if has_lost_details or tally.counts[Condition.UNKNOWN]:
         return JobsGap(GapReason.UNREAD, str(failure), Remedy(failure_remedy(failure)))
     return None
+
+
+def _find_gap_in_checks(known: JudgedJobs, tally: Tally) -> JobsGap | None:
+    """Return why it is unknown whether selected services answer, or None if that is known or not monitored."""
+    # Whoever monitors checks relies on a no for a failing check, so an unknown result is no yes.
+    unknown = find_unknown_checks(known.jobs.checks, tally)
+    return JobsGap(GapReason.CHECKS_UNKNOWN, unknown.cause, unknown.remedy) if unknown else None

@@ -6,10 +6,11 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import cache
 
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Capability, Deployment, Group, Job, JobKind, Outcome, Runs
-from nomad_exporter.metrics.family import Family, Samples, info, one, with_leading_labels
+from nomad_exporter.metrics.family import Family, Samples, info, one
 from nomad_exporter.metrics.formats import format_label
-from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
+from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics, region_family
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.job_meta import meta_label
 
@@ -20,15 +21,6 @@ JOB_LABELS = ("nomad_cluster", "nomad_region", "nomad_namespace", "nomad_job")
 """The labels that come first in every series about a job."""
 
 # The region
-
-
-def _of_region(
-    name: str, help: str, value: Callable[[JudgedJobs], Samples], labels: tuple[str, ...] = ()
-) -> Family[InRegion[JudgedJobs]]:
-    def samples(judged: InRegion[JudgedJobs]) -> Samples:
-        return with_leading_labels(judged.region, value(judged.value))
-
-    return Family(name, help, "cluster", samples, ("nomad_cluster", "nomad_region", *labels))
 
 
 def _count_jobs(judged: JudgedJobs) -> Samples:
@@ -50,20 +42,20 @@ def _incomplete(judged: JudgedJobs) -> Samples:
     return info(failure.reason) if failure else ()
 
 
-_OF_THE_REGION = (
-    _of_region("nomad_cluster_jobs", "Jobs that the exporter sees, by condition.", _count_jobs, ("condition",)),
-    _of_region(
+_OF_THE_REGION: tuple[Family[InRegion[JudgedJobs]], ...] = (
+    region_family("nomad_cluster_jobs", "Jobs that the exporter sees, by condition.", _count_jobs, ("condition",)),
+    region_family(
         "nomad_cluster_jobs_monitored",
         "Whether jobs can be read; 0 if no token has list-jobs or Nomad is too old.",
         lambda judged: one(int(judged.jobs.obstacle is None)),
     ),
-    _of_region(
+    region_family(
         "nomad_cluster_jobs_capability",
         "ACL capabilities in each namespace with jobs: 0 if Nomad has denied it, otherwise 1.",
         _capabilities,
         ("nomad_namespace", "capability"),
     ),
-    _of_region(
+    region_family(
         "nomad_cluster_jobs_incomplete",
         "Present if the jobs were listed, but a further request has failed; always 1.",
         _incomplete,
@@ -97,6 +89,13 @@ def _of_groups(name: str, help: str, origin: str, count: Callable[[Job, Group], 
         return [((group_name,), number) for group_name, number in counts if number is not None]
 
     return _of_job(f"allocations_{name}", help, origin, samples, ("task_group",))
+
+
+def _of_checks(name: str, help: str, count: Callable[[GroupChecks], int]) -> _JobFamily:
+    def samples(judged: JudgedJob) -> Samples:
+        return [((group.name,), count(group)) for group in judged.checks.groups]
+
+    return _of_job(f"allocations_{name}_checks", help, "checks", samples, ("task_group",))
 
 
 def _of_deployment(name: str, help: str, value: Callable[[Deployment], Samples], *labels: str) -> _JobFamily:
@@ -195,6 +194,16 @@ _OF_EACH_JOB = (
     ),
     _of_groups(
         "queued", "Allocations for which Nomad has found no client.", "JobSummary", lambda _, group: group.queued
+    ),
+    _of_checks(
+        "failing",
+        "Running allocations that keep failing a service check; absent without monitored checks.",
+        lambda group: group.failing,
+    ),
+    _of_checks(
+        "unknown",
+        "Running allocations whose service checks could not be read; absent without monitored checks.",
+        lambda group: group.unknown,
     ),
     _of_job(
         "placement_failure",

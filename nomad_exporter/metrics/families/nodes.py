@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from nomad_exporter.metrics.family import Family, Samples, info, one, states, with_leading_labels
 from nomad_exporter.metrics.formats import name_labels
-from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics
+from nomad_exporter.metrics.subject_metrics import InRegion, SubjectMetrics, region_family
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nodes.read.node import NODE_STATUSES, Node
 from nomad_exporter.nodes.read.source import NODES_LIMIT
@@ -18,18 +18,15 @@ NODES_PER_HOUR = 2 * NODES_LIMIT
 """How many different nodes a region may have in an hour. A node with new labels, as after an upgrade, counts again."""
 
 
-def _count_nodes(nodes: InRegion[JudgedNodes]) -> Samples:
-    counts = nodes.value.answer.counts
-    samples = [((status, str(eligible).lower()), number) for (status, eligible), number in counts.items()]
-    return with_leading_labels(nodes.region, samples)
+def _count_nodes(nodes: JudgedNodes) -> Samples:
+    return [((status, str(eligible).lower()), number) for (status, eligible), number in nodes.answer.counts.items()]
 
 
-_COUNTS: Family[InRegion[JudgedNodes]] = Family(
+_COUNTS = region_family(
     "nomad_cluster_nodes",
     "Nodes by status and eligibility, without dead nodes whose name a new node has taken.",
-    "cluster",
     _count_nodes,
-    ("nomad_cluster", "nomad_region", "status", "eligible"),
+    ("status", "eligible"),
 )
 
 

@@ -1,4 +1,4 @@
-"""The numbers of jobs in a region, in words."""
+"""The numbers of jobs in a region and of their checks, in words."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ from collections import Counter
 from collections.abc import Mapping
 
 from nomad_exporter.base.text import format_count
-from nomad_exporter.jobs.judge.region import JobsGap
+from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
+from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.model import JobKind
+from nomad_exporter.web.status.times import age_text
 
 _PERIODIC = "periodic"
 
@@ -32,6 +34,31 @@ COUNTED_AS: Mapping[JobState, str] = {
 """The word under which a job that needs no attention is counted, in the order of the page."""
 
 _INACTIVE = frozenset({JobState.STOPPED, JobState.DISABLED})
+
+
+def describe_jobs(entry: RegionJobs) -> str:
+    """Return the numbers of jobs in a region, followed by the numbers of allocations by the result of their checks."""
+    jobs = count_jobs(entry.known)
+    if isinstance(entry.known, JobsGap) or not entry.known.jobs.checks.by_job:
+        return jobs
+    return f"{jobs}. {_count_checks(entry.known.jobs.checks, entry.checks_age)}"
+
+
+def _count_checks(checks: RegionChecks, age: float | None) -> str:
+    groups = [group for job in checks.by_job.values() for group in job.groups]
+    numbers = {
+        "failing": sum(group.failing for group in groups),
+        "unknown": sum(group.unknown for group in groups),
+        "passing": sum(group.passing for group in groups),
+    }
+    allocations = format_count(sum(group.allocations for group in groups), "allocation")
+    counts = ", ".join(f"{number} {word}" for word, number in numbers.items() if number) or "no result yet"
+    fragments = [f"Service checks of {allocations}: {counts}"]
+    if age is not None:
+        fragments.append(f"the oldest result is {age_text(age)} old")
+    if checks.is_token_passed_on:
+        fragments.append("clients receive the jobs token")
+    return "; ".join(fragments)
 
 
 def count_jobs(known: JudgedJobs | JobsGap) -> str:

@@ -15,7 +15,7 @@ from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.agent_groups import Group, build_groups, heading_of
 from nomad_exporter.web.status.headline import headline
-from nomad_exporter.web.status.job_counts import count_jobs
+from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.problem_groups import TONES, ProblemList, arrange
 from nomad_exporter.web.status.rows import AgentRow, ClusterRow, cluster_row
 
@@ -86,7 +86,7 @@ def build_overview(
         problems=as_list(faults),
         notices=as_list(notices),
         clusters=clusters,
-        jobs={entry.region: count_jobs(entry.known) for entry in situation.jobs},
+        jobs={entry.region: describe_jobs(entry) for entry in situation.jobs},
         counts={state: counts[state] for state in AgentState},
         agents=agents,
         groups=build_groups(agents, situation, max_rows=None if has_all_rows else MAX_ROWS),

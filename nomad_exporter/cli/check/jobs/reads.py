@@ -42,7 +42,10 @@ class JobsRead:
 
     jobs: Jobs
     agent: Snapshot
+    options: JobOptions
     ended: Instant
+    oldest_check: Instant | None = None
+    """When the oldest known result of a service check was read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +65,7 @@ class JobReader:
         for agent in access.agents[:MAX_AGENTS]:
             jobs = self._read_all(agent, self._options(agent), previous, deadline)
             if isinstance(jobs, Jobs):
-                return JobsRead(self._with_nodes(agent, jobs, deadline), agent, self.clock())
+                return JobsRead(self._with_nodes(agent, jobs, deadline), agent, self._options(agent), self.clock())
             failures.append(jobs.at(agent.agent.name))
             if deadline.since(self.clock()) < MIN_READ_SECONDS:
                 break

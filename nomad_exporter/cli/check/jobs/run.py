@@ -1,4 +1,4 @@
-"""The steps of ``check jobs``: find an agent of each region, read the jobs through it, judge them, and report."""
+"""The steps of ``check jobs``: find an agent of each region, read the jobs and their checks, judge them, and report."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.budget import plan_budget, polling_seconds
 from nomad_exporter.cli.check.collect import Collector
+from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import OUT_OF_TIME, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import (
     SOURCES,
@@ -29,6 +30,7 @@ from nomad_exporter.cli.check.selection import Selection
 from nomad_exporter.cli.check.threads import run_until
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.cli.errors import print_warnings
+from nomad_exporter.config.model import Config
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs, failure_gap, obstacle_gap
 from nomad_exporter.jobs.read.model import Obstacle
@@ -64,7 +66,7 @@ _log = logs.get_logger(__name__)
 
 
 def run_jobs_check(
-    selection: Selection, jobs: JobSelection, poll_timeout: float, timeout: float, wait_seconds: float | None
+    selection: Selection, jobs: JobSelection, config: Config, timeout: float, wait_seconds: float | None
 ) -> JobsReport:
     """Return the report on the selected ``jobs``, and print the warnings that come up on the way.
 
@@ -83,7 +85,10 @@ def run_jobs_check(
         return Transport(agent, credentials, network)
 
     attempt_seconds = polling_seconds(timeout, time.process_time())
-    check = JobsCheck(selection, jobs, poll_timeout, connect=connect, clock=clock.now, warn=warn_once)
+    checks = CheckReader(config.checks, connect, clock.now, time.sleep)
+    check = JobsCheck(
+        selection, jobs, config.poll.timeout, checks=checks, connect=connect, clock=clock.now, warn=warn_once
+    )
     if wait_seconds is None:
         return check.attempt(attempt_seconds)
     return wait(lambda seconds: check.attempt(min(seconds, attempt_seconds)), clock.now, time.sleep, wait_seconds)
@@ -98,6 +103,7 @@ class JobsCheck:
         jobs: JobSelection,
         poll_timeout: float,
         *,
+        checks: CheckReader,
         connect: Callable[[Agent], Wire],
         clock: Clock,
         warn: Warn,
@@ -105,6 +111,7 @@ class JobsCheck:
         self._seeds = [replace(seed, servers_only=True) for seed in selection.seeds]
         self._search = Search(selection.listed, self._seeds, Question.READY, names=())
         self._reader = JobReader(jobs, connect, clock)
+        self._checks = checks
         self._jobs = jobs
         self._poll_timeout = poll_timeout
         self._connect = connect
@@ -165,7 +172,8 @@ class JobsCheck:
         """Read one region. Return an internal error as a failure, too."""
         previous = before.jobs if isinstance(before, JobsRead) else None
         try:
-            return self._reader.read(access, previous, deadline)
+            read = self._reader.read(access, previous, deadline)
+            return read if isinstance(read, Failure) else self._checks.add_to(read, deadline)
         except Exception as error:  # noqa: BLE001  # An error that ended the thread would look like a timeout.
             _log.internal_error(error, during="poll", source="jobs")
             return Failure(FailureReason.INTERNAL, f"internal error: {type(error).__name__}")
@@ -182,4 +190,6 @@ class JobsCheck:
         if read.jobs.obstacle:
             gap = replace(obstacle_gap(read.jobs.obstacle), remedy=_OBSTACLE_REMEDIES[read.jobs.obstacle])
             return RegionJobs(access.region, gap)
-        return RegionJobs(access.region, judge_jobs((), read.jobs, None, now.wall), now.since(read.ended))
+        judged = judge_jobs((), read.jobs, None, now.wall)
+        checks_age = now.since(read.oldest_check) if read.oldest_check else None
+        return RegionJobs(access.region, judged, now.since(read.ended), checks_age=checks_age)

@@ -21,9 +21,9 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.regions.headers import decode_index
 
-_PATH = "/v1/allocations?namespace=*&task_states=false"
+ALLOCATIONS_PATH = "/v1/allocations?namespace=*&task_states=false"
 
-_INDEX = JobRequest(f"{_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
+ALLOCATIONS_INDEX = JobRequest(f"{ALLOCATIONS_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
 
 _IS_LIVE = '(ClientStatus == "running" or ClientStatus == "pending")'
 _IS_WAITING = 't.State == "pending" and ClientStatus == "running"'
@@ -49,20 +49,25 @@ class Restless:
 def read_restless(session: JobSession, namespaces: frozenset[str], previous: Restless) -> Restless | Failure:
     """Return the restless allocations. Return ``previous`` if the index shows that no allocation has changed."""
     if previous.index is not None and previous.is_current and namespaces == previous.namespaces:
-        index = session.get(_INDEX)
+        index = session.get(ALLOCATIONS_INDEX)
         if isinstance(index, Failure):
             return index
         if index == previous.index:
             return previous
     outcome = session.get(_request(_IS_RESTLESS, namespaces))
-    if isinstance(outcome, Failure) and outcome.reason is FailureReason.STATUS and outcome.status == 400:
-        # Before 1.4.14, 1.5.10 and 1.6.3, filters have no "any". Then every live allocation deserves a look.
+    if is_filter_rejected(outcome):
+        # Then every live allocation deserves a look.
         return session.get(_request(_IS_LIVE, namespaces))
     return outcome
 
 
+def is_filter_rejected(outcome: object) -> bool:
+    """Return whether Nomad has rejected a filter. Before 1.4.14, 1.5.10 and 1.6.3, filters have no ``any``."""
+    return isinstance(outcome, Failure) and outcome.reason is FailureReason.STATUS and outcome.status == 400
+
+
 def _request(expression: str, namespaces: frozenset[str]) -> JobRequest[Restless]:
-    path = f"{_PATH}&filter={escape(expression)}"
+    path = f"{ALLOCATIONS_PATH}&filter={escape(expression)}"
     return JobRequest(path, partial(_decode, namespaces), Capability.READ_JOB, accepts_gzip=True)
 
 

@@ -9,9 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.regions import MAX_CLIENTS, choose_candidates
 from nomad_exporter.cli.check.jobs.run import JobsCheck
 from nomad_exporter.cli.check.selection import Selection
+from nomad_exporter.config.checks import ChecksConfig
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.report.answer import JobsReport
 from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
@@ -51,11 +53,16 @@ class Nomad:
 
     def check(self, *agents: Agent | str, **selected: str) -> JobsCheck:
         configured = [listed(agent) if isinstance(agent, str) else agent for agent in agents]
+
+        def connect(agent: Agent) -> _Wire:
+            return _Wire(self, agent.name)
+
         return JobsCheck(
             Selection(configured, (), frozenset()),
             select_jobs(**selected),
             poll_timeout=4.0,
-            connect=lambda agent: _Wire(self, agent.name),
+            checks=CheckReader(ChecksConfig(), connect, lambda: self.jobs.now, sleep=lambda _: None),
+            connect=connect,
             clock=lambda: self.jobs.now,
             warn=self.warnings.append,
         )

@@ -1,0 +1,84 @@
+"""The service checks of ``check jobs``, which are read until each result is known or the time is up."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from nomad_exporter.agents.poller import Wire
+from nomad_exporter.base.clock import Clock, Instant
+from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
+from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.options import CheckOptions, has_acls
+from nomad_exporter.jobs.checks.source import Checks, read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
+from nomad_exporter.jobs.read.check_results import JobChecks, RegionChecks
+from nomad_exporter.nomad.agent import Agent
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.session import Session
+
+PAUSE_SECONDS = 2.0
+"""The pause between two reads while a service check that has failed once has not run again."""
+
+_OUT_OF_TIME = Failure(
+    FailureReason.TIMEOUT,
+    "too little time to read all checks, or to see a failed check run again",
+    remedy="Raise --timeout, or check fewer jobs with --namespace or --job.",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class CheckReader:
+    """Reads the service checks of the selected jobs. ``connect`` returns the transport to an agent or to Consul."""
+
+    config: ChecksConfig
+    connect: Callable[[Agent], Wire]
+    clock: Clock
+    sleep: Callable[[float], None]
+
+    def add_to(self, read: JobsRead, deadline: Instant) -> JobsRead:
+        """Return a read of jobs with the results of their checks, which are read through the same agent."""
+        if read.jobs.obstacle:
+            return read
+        checks = self._read_all(read, deadline)
+        if isinstance(checks, Failure):
+            unknown = RegionChecks(is_current=False, failure=checks.at(read.agent.agent.name))
+            return replace(read, jobs=replace(read.jobs, checks=unknown))
+        summed = sum_checks(checks)
+        return replace(read, jobs=replace(read.jobs, checks=_blame_time(summed.region)), oldest_check=summed.oldest)
+
+    def _read_all(self, read: JobsRead, deadline: Instant) -> Checks | Failure:
+        """Repeat the read while further reads can tell more. A failure of a later read leaves the earlier results."""
+        send = self.connect(read.agent.agent).get
+        options = CheckOptions(
+            jobs=read.options,
+            wants_nomad=self.config.nomad,
+            has_acls=has_acls(read.agent),
+            consul=self.connect(self.config.consul).get if self.config.consul else None,
+        )
+        before = None
+        while True:
+            session = Session(send, self.clock, min(READ_SECONDS, deadline.since(self.clock())))
+            checks = read_checks(session, options, before)
+            if isinstance(checks, Failure):
+                return before or checks
+            has_got_further = _count_answers(checks) > (_count_answers(before) if before else 0)
+            pause = 0.0 if has_got_further else PAUSE_SECONDS
+            if not _needs_more_reads(checks) or deadline.since(self.clock()) < pause + MIN_READ_SECONDS:
+                return checks
+            self.sleep(pause)
+            before = checks
+
+
+def _count_answers(checks: Checks) -> int:
+    return len(checks.details.by_id) + sum(map(len, checks.results.values()))
+
+
+def _needs_more_reads(checks: Checks) -> bool:
+    return any(job.unknown and not job.failure for job in sum_checks(checks).region.by_job.values())
+
+
+def _blame_time(checks: RegionChecks) -> RegionChecks:
+    """Give the results that only need more reads the remedy of a check. The exporter's remedy is to wait."""
+    by_job = {key: JobChecks(job.groups, job.failure or _OUT_OF_TIME) for key, job in checks.by_job.items()}
+    return replace(checks, by_job=by_job)

@@ -1,0 +1,243 @@
+"""Consul's ``/v1/health/state/any``: the checks that Nomad has registered in Consul, and the health of Consul's agents.
+
+Consul answers a token without permission with an empty list, and the checks of a dead agent stay passing. So a check
+passes only if Consul has listed it, and if its agent is listed as alive.
+
+The list of all checks is long, and is read rarely. In between, a short list has the checks that do not pass, the
+agents, and the checks of a few allocations. One of these allocations is a *witness*, which was passing before. If the
+short list lacks the witness, the token may have lost its permission, and the long list decides.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+
+import msgspec
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.checks.details import ConsulCheck, OnUpdate
+from nomad_exporter.jobs.checks.results import NOTHING_TO_SEE, FailedRun, Sighting, Target
+from nomad_exporter.jobs.read.endpoints.fields import escape, shown
+from nomad_exporter.nomad.consul_failures import consul_failure
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import NoLeader, Request, Session
+from nomad_exporter.nomad.sizes import MIB
+
+CONSUL_SECONDS = 4.0
+"""The timeout for all requests to Consul in one read."""
+
+LONG_LIST_SECONDS = 600.0
+"""The longest time between two reads of all checks."""
+
+MAX_NAMED = 200
+"""How many allocations the request for the short list may name. With more, the long list is read."""
+
+BODY_LIMIT = 64 * MIB
+"""The maximum size of a list. A check has about 350 bytes, and up to 4 kB more for its output."""
+
+_PREFIX = "_nomad-task-"
+"""What the ID of a service begins with if Nomad has registered it. The allocation's ID follows."""
+
+_ID_LENGTH = 36
+_SHORT_ID = 8
+
+_AGENT_CHECK = "serfHealth"
+
+_UNDEFINED = ConsulCheck(service="*", name="*", on_update=OnUpdate.REQUIRE_HEALTHY, period=20.0)
+"""A check that the job does not define, such as the checks of a Connect sidecar, which run every ten seconds."""
+
+_POLICY = 'node_prefix "" { policy = "read" } and service_prefix "" { policy = "read" }'
+
+_NOTHING_VISIBLE = Failure(
+    FailureReason.UNAUTHORIZED,
+    "Consul lists no check of any allocation",
+    remedy=f"Consul hides what a token may not read. Set --consul.token-file to a token with {_POLICY}. Also check "
+    "that --consul.address leads to the Consul of this cluster.",
+)
+
+_NOT_LISTED = Failure(
+    FailureReason.UNAUTHORIZED,
+    "Consul does not list the checks of some allocations",
+    remedy=f"Check that the Consul token has {_POLICY}, and that the Consul agents of the clients run and can register "
+    "services. Only the datacenter of the agent at --consul.address is read.",
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class ConsulMemory:
+    """What the next read needs to ask only for the short list."""
+
+    passing: Mapping[str, str] = field(default_factory=dict)
+    """The name of the Consul agent, by the ID of each allocation whose checks were passing."""
+    long_list_read: Instant | None = None
+    knows_region: bool = False
+    """Whether Consul has ever listed an allocation of the region."""
+    knows_others: bool = False
+    """Whether the newest list had the checks of any allocation."""
+
+    @property
+    def is_other_consul(self) -> bool:
+        """Whether the region seems to use another Consul, as it may if the exporter monitors several clusters."""
+        return self.knows_others and not self.knows_region
+
+
+def ask_consul(
+    session: Session, targets: Collection[Target], before: ConsulMemory
+) -> tuple[dict[str, Sighting | Failure], ConsulMemory]:
+    """Return what Consul says about each allocation, by the allocation's ID, and the memory for the next read."""
+    now = session.began
+    ids = [target.allocation.id for target in targets]
+    listed = _read_short_list(session, ids, before)
+    is_long = listed is None
+    if listed is None:
+        listed = session.get(_request(f'ServiceID matches "^{_PREFIX}" or ServiceID == ""'))
+    if isinstance(listed, Failure):
+        # The memory is dropped, because anything can happen to Consul while it does not answer.
+        return dict.fromkeys(ids, consul_failure(listed)), ConsulMemory(knows_region=before.knows_region)
+
+    sightings: dict[str, Sighting | Failure] = {}
+    passing = {}
+    for target in targets:
+        id_ = target.allocation.id
+        checks = listed.by_allocation.get(id_, ())
+        agent = checks[0].node if checks else None
+        if agent is None and not is_long:
+            agent = before.passing.get(id_)
+        sighting = _sighting(target, agent, checks, listed, now)
+        sightings[id_] = sighting
+        if agent and isinstance(sighting, Sighting) and sighting.passed_at is not None:
+            passing[id_] = agent
+    memory = ConsulMemory(
+        passing=passing,
+        long_list_read=now if is_long else before.long_list_read,
+        knows_region=before.knows_region or any(id_ in listed.by_allocation for id_ in ids),
+        knows_others=bool(listed.by_allocation),
+    )
+    return sightings, memory
+
+
+def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory) -> _Listed | Failure | None:
+    """Return the short list, or None if only the long list can tell."""
+    if before.long_list_read is None or session.began.since(before.long_list_read) >= LONG_LIST_SECONDS:
+        return None
+    doubtful = [id_ for id_ in ids if id_ not in before.passing]
+    witness = next((id_ for id_ in ids if id_ in before.passing), None)
+    if witness is None or len(doubtful) > MAX_NAMED:
+        return None
+    # An ID from Nomad is hexadecimal. Anything else must not become part of the expression.
+    names = "|".join(re.sub(r"[^0-9a-f]", ".", id_[:_SHORT_ID]) for id_ in [witness, *doubtful])
+    expression = f'Status != "passing" or CheckID == "{_AGENT_CHECK}" or ServiceID matches "^{_PREFIX}({names})"'
+    listed = session.get(_request(expression))
+    if isinstance(listed, Failure) or witness in listed.by_allocation:
+        return listed
+    return None
+
+
+def _sighting(
+    target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant
+) -> Sighting | Failure:
+    """Return what the list says about an allocation whose services are registered with this Consul ``agent``."""
+    if not listed.by_allocation:
+        return _NOTHING_VISIBLE
+    if agent is None:
+        return NOTHING_TO_SEE if target.is_new(now) else _NOT_LISTED
+    if agent in listed.agents_in_maintenance:
+        return NOTHING_TO_SEE
+    if agent not in listed.live_agents:
+        return _dead_agent(agent)
+    in_maintenance = {check.service_id for check in checks if check.is_maintenance}
+    runs = (_failed_run(check, target, now) for check in checks if check.service_id not in in_maintenance)
+    failed = tuple(run for run in runs if run)
+    if failed or in_maintenance:
+        return Sighting(failed)
+    # Consul does not say when a check has run.
+    longest_period = max((check.period for check in target.definition.consul_checks), default=0.0)
+    return Sighting(passed_at=now.wall - longest_period)
+
+
+def _dead_agent(agent: str) -> Failure:
+    return Failure(
+        FailureReason.UNREACHABLE,
+        f"the Consul agent {shown(agent)} is not alive",
+        remedy="Start the Consul agent, or restore its network (consul members). Until then, Consul gives out none of "
+        "the services on that machine.",
+    )
+
+
+def _failed_run(check: _Check, target: Target, now: Instant) -> FailedRun | None:
+    """Return the failed run of a check, or None if its status is one that the job accepts."""
+    if check.status == "passing":
+        return None
+    is_warning = check.status == "warning"
+    accepting = (OnUpdate.IGNORE, OnUpdate.IGNORE_WARNINGS) if is_warning else (OnUpdate.IGNORE,)
+    # Names need not be unique, so a status is accepted only if all checks with this name accept it.
+    definitions = [
+        defined
+        for defined in target.definition.consul_checks
+        if fnmatchcase(check.service_name, defined.service) and fnmatchcase(check.name, defined.name)
+    ] or [_UNDEFINED]
+    if all(defined.on_update in accepting for defined in definitions):
+        return None
+    return FailedRun(
+        check_id=check.check_id,
+        service=shown(check.service_name),
+        name=shown(check.name),
+        time=now.monotonic,
+        period=max(defined.period for defined in definitions),
+        is_warning=is_warning,
+    )
+
+
+class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
+    node: str
+    check_id: str = msgspec.field(name="CheckID")
+    name: str = ""
+    status: str
+    service_id: str = msgspec.field(name="ServiceID", default="")
+    service_name: str = ""
+
+    @property
+    def is_maintenance(self) -> bool:
+        return self.check_id.startswith(("_node_maintenance", "_service_maintenance:"))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Listed:
+    """A list of checks, sorted by what they are about."""
+
+    by_allocation: Mapping[str, Sequence[_Check]]
+    live_agents: frozenset[str]
+    agents_in_maintenance: frozenset[str]
+
+
+_BODY = Decoder(list[_Check])
+
+
+def _request(expression: str) -> Request[_Listed]:
+    path = f"/v1/health/state/any?stale&filter={escape(expression)}"
+    return Request(path, _decode, body_limit=BODY_LIMIT, accepts_gzip=True)
+
+
+def _decode(reply: Reply) -> _Listed:
+    if reply.headers.get(b"x-consul-knownleader") == b"false":
+        raise NoLeader  # Without a leader, no result changes.
+    by_allocation = defaultdict(list)
+    of_agents = []
+    for check in _BODY.decode(reply.body):
+        if check.service_id.startswith(_PREFIX):
+            by_allocation[check.service_id.removeprefix(_PREFIX)[:_ID_LENGTH]].append(check)
+        elif not check.service_id:
+            of_agents.append(check)
+    live_agents = (check.node for check in of_agents if check.check_id == _AGENT_CHECK and check.status == "passing")
+    return _Listed(
+        by_allocation=dict(by_allocation),
+        live_agents=frozenset(live_agents),
+        agents_in_maintenance=frozenset(check.node for check in of_agents if check.is_maintenance),
+    )

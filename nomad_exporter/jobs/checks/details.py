@@ -1,0 +1,245 @@
+"""``/v1/allocation/ID``: which checks the allocation's version of its job defines, and when the allocation started."""
+
+from __future__ import annotations
+
+import glob
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import partial
+
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList
+from nomad_exporter.jobs.read.check_results import Provider
+from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
+from nomad_exporter.jobs.read.model import Capability, JobKey
+from nomad_exporter.jobs.read.session import JobRequest, JobSession
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.reply import Reply
+
+DEFAULT_START_SECONDS = 300.0
+"""Nomad's default ``healthy_deadline``."""
+
+_RESTARTS = frozenset({"Restart Signaled", "Restarting"})
+"""The events with which the restart of a task begins."""
+
+_VARIABLE = re.compile(r"\$\{[^}]*\}")
+
+
+class OnUpdate(StrEnum):
+    """Which results of a check Nomad accepts as healthy."""
+
+    REQUIRE_HEALTHY = "require_healthy"
+    IGNORE_WARNINGS = "ignore_warnings"
+    IGNORE = "ignore"
+
+
+class ConsulCheck(Struct, frozen=True, kw_only=True, gc=False):
+    """A check that a job registers in Consul. Its names are shell patterns, because a client fills in variables."""
+
+    service: str
+    name: str
+    on_update: str
+    period: float
+    """The longest time between the ends of two runs, in seconds."""
+
+
+class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
+    """What a version of a job says about the checks of a task group."""
+
+    providers: frozenset[Provider] = frozenset()
+    """The providers that run a check whose failure counts."""
+    consul_checks: tuple[ConsulCheck, ...] = ()
+    start_seconds: float = DEFAULT_START_SECONDS
+    """How long an allocation may take to pass its checks after a start."""
+
+
+class Details(Struct, frozen=True, kw_only=True, gc=False):
+    """The details of one allocation, as of its change at the Unix time ``changed``."""
+
+    changed: float
+    groups: Mapping[str, GroupDefinition]
+    """All task groups of the job, by name."""
+    last_start: float
+    """The Unix time at which a task last started, or began to restart."""
+    has_started: bool
+    """Whether Nomad itself has declared the start to be over, because the checks passed or took too long."""
+
+
+Version = tuple[JobKey, int]
+
+_NO_DEFINITION = GroupDefinition()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class KnownDetails:
+    """The details that were read of running allocations."""
+
+    by_id: Mapping[str, Details] = field(default_factory=dict)
+    samples: Mapping[Version, str] = field(default_factory=dict)
+    """The ID of the allocation that stands for a version of a job.
+
+    A purged job begins again with version 0, so a version is known only for as long as its sample runs.
+    """
+
+    def definition_of(self, allocation: Allocation) -> GroupDefinition | None:
+        """Return the definition of an allocation's task group, or None if its version of the job was not read."""
+        sample = self.samples.get((allocation.job, allocation.version))
+        if sample is None:
+            return None
+        return self.by_id[sample].groups.get(allocation.group, _NO_DEFINITION)
+
+    def current(self, allocation: Allocation) -> Details | None:
+        """Return the details of an allocation, unless the allocation has changed since they were read."""
+        details = self.by_id.get(allocation.id)
+        return details if details and details.changed == allocation.changed else None
+
+
+def read_details(
+    session: JobSession, allocations: AllocationList, wanted: Iterable[Allocation], previous: KnownDetails
+) -> KnownDetails:
+    """Read the details of the ``wanted`` allocations, and of one allocation for each unknown version of a job."""
+    running = allocations.by_id
+    by_id = {id_: details for id_, details in previous.by_id.items() if id_ in running}
+    samples = {
+        version: id_
+        for version, id_ in previous.samples.items()
+        if id_ in running and running[id_].version == version[1]
+    }
+    without_sample = {(each.job, each.version): each for each in running.values()}
+    unread = {each.id: each for each in wanted if previous.current(each) is None}
+    unread.update((each.id, each) for version, each in without_sample.items() if version not in samples)
+    for allocation in unread.values():
+        if not session.can_get_single:
+            break
+        details = session.get_single(_request(allocation))
+        if details and not isinstance(details, Failure):
+            by_id[allocation.id] = details
+            samples.setdefault((allocation.job, allocation.version), allocation.id)
+    return KnownDetails(by_id=by_id, samples=samples)
+
+
+def _request(allocation: Allocation) -> JobRequest[Details | None]:
+    path = f"/v1/allocation/{escape(allocation.id)}?namespace={escape(allocation.namespace)}"
+    return JobRequest(path, partial(_decode, allocation), Capability.READ_JOB, statuses=(200, 404))
+
+
+class _Check(Struct, gc=False, rename="pascal"):
+    name: Name = ""
+    on_update: Name = ""
+    interval: Nanoseconds = 0
+    timeout: Nanoseconds = 0
+
+
+class _Service(Struct, gc=False, rename="pascal"):
+    name: Name = ""
+    provider: Name = ""
+    checks: list[_Check] | None = None
+
+
+class _Task(Struct, gc=False, rename="pascal"):
+    services: list[_Service] | None = None
+
+
+class _Strategy(Struct, gc=False, rename="pascal"):
+    health_check: Name = "checks"
+    healthy_deadline: Nanoseconds = 0
+
+
+class _Group(Struct, gc=False, rename="pascal"):
+    name: Name = ""
+    services: list[_Service] | None = None
+    tasks: list[_Task] | None = None
+    update: _Strategy | None = None
+    migrate: _Strategy | None = None
+
+    @property
+    def strategies(self) -> list[_Strategy]:
+        """How Nomad judges the start of an allocation: by ``update`` in a deployment, and otherwise by ``migrate``."""
+        return [strategy for strategy in (self.update, self.migrate) if strategy]
+
+
+class _Job(Struct, gc=False, rename="pascal"):
+    task_groups: list[_Group] | None = None
+
+
+class _Event(Struct, gc=False, rename="pascal"):
+    type: Name = ""
+    time: Nanoseconds = 0
+
+
+class _TaskState(Struct, gc=False, rename="pascal"):
+    events: list[_Event] | None = None
+
+
+class _DeploymentStatus(Struct, gc=False, rename="pascal"):
+    healthy: bool | None = None
+
+
+class _Body(Struct, gc=False, rename="pascal"):
+    job: _Job
+    task_states: dict[str, _TaskState] | None = None
+    deployment_status: _DeploymentStatus | None = None
+
+
+_BODY = Decoder(_Body)
+
+
+def _decode(allocation: Allocation, reply: Reply) -> Details | None:
+    if reply.body.startswith(b"alloc not found"):
+        return None
+    body = _BODY.decode(reply.body)
+    groups = {shown(group.name): group for group in body.job.task_groups or ()}
+    events = [event for state in (body.task_states or {}).values() for event in state.events or ()]
+    starts = [to_seconds(event.time) for event in events if event.type == "Started" or event.type in _RESTARTS]
+    has_restarted = any(event.type in _RESTARTS for event in events)
+    return Details(
+        changed=allocation.changed,
+        groups={name: _definition(group) for name, group in groups.items()},
+        last_start=max(starts, default=allocation.origin.created),
+        has_started=not has_restarted and _has_health_by_checks(body, groups.get(allocation.group, _Group())),
+    )
+
+
+def _has_health_by_checks(body: _Body, group: _Group) -> bool:
+    is_healthy = body.deployment_status.healthy if body.deployment_status else None
+    if is_healthy:
+        # With "task_states" or "manual", an allocation can be healthy long before it answers.
+        return all(strategy.health_check == "checks" for strategy in group.strategies)
+    return is_healthy is not None
+
+
+def _definition(group: _Group) -> GroupDefinition:
+    services = [*(group.services or ()), *(service for task in group.tasks or () for service in task.services or ())]
+    providers = set()
+    consul_checks = []
+    for service in services:
+        provider = Provider.NOMAD if service.provider == Provider.NOMAD else Provider.CONSUL
+        for check in service.checks or ():
+            if check.on_update != OnUpdate.IGNORE:
+                providers.add(provider)
+            if provider is Provider.CONSUL:
+                consul_checks.append(_consul_check(service, check))
+    deadline = max((strategy.healthy_deadline for strategy in group.strategies), default=0)
+    return GroupDefinition(
+        providers=frozenset(providers),
+        consul_checks=tuple(consul_checks),
+        start_seconds=to_seconds(deadline) or DEFAULT_START_SECONDS,
+    )
+
+
+def _consul_check(service: _Service, check: _Check) -> ConsulCheck:
+    return ConsulCheck(
+        service=_as_pattern(service.name),
+        name=_as_pattern(check.name),
+        on_update=check.on_update,
+        period=to_seconds(check.interval + check.timeout),
+    )
+
+
+def _as_pattern(name: str) -> str:
+    """Return a shell pattern in which only the variables of a name, such as ``${NOMAD_ALLOC_ID}``, are wildcards."""
+    return "*".join(glob.escape(part) for part in _VARIABLE.split(name))

@@ -1,0 +1,170 @@
+"""``/v1/client/allocation/ID/checks``: Nomad's own checks, whose results only the allocation's client knows.
+
+A server forwards each request to the client, together with the token. Each allocation costs one request, so a read asks
+about a limited number of allocations.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from msgspec import Struct
+from msgspec.json import Decoder
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.results import NOTHING_TO_SEE, FailedRun, Results, Sighting, Target
+from nomad_exporter.jobs.read.endpoints.fields import Count, Name, escape, shown
+from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.reply import Reply
+from nomad_exporter.nomad.session import Request, Session
+
+MAX_REQUESTS = 500
+"""How many allocations one read asks about. A request costs a server about 1.4 ms of CPU."""
+
+MAX_URGENT = MAX_REQUESTS // 2
+"""How many of these may go out of turn, so that the other allocations always get their turn."""
+
+CLIENT_SECONDS = 2.0
+"""The timeout of one request. A server waits 18 seconds for a frozen client."""
+
+CHANGE_SECONDS = 60.0
+"""For how long a change of an allocation, or a timeout of its client, affects the order."""
+
+_RESERVED_SHARE = 0.25
+"""The share of the timeout in which no request begins, so that the end of a read is not blamed on a client."""
+
+_CLIENT_REMEDY = (
+    "Check that the client runs, and that it is connected to the servers (nomad node status). The servers forward "
+    "each request for checks to the client."
+)
+
+_DENIAL_REMEDY = (
+    "Check that the token in --nomad.jobs-token-file has the capability read-job, and that the client reaches a server "
+    "to validate the token."
+)
+
+_NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks", remedy=_CLIENT_REMEDY)
+
+
+def ask_clients(
+    session: Session, targets: Collection[Target], results: Results, options: CheckOptions
+) -> dict[str, Sighting | Failure]:
+    """Return what the clients say about the allocations whose turn it is, by the ID of the allocation.
+
+    After a failure, the client is not asked again in this read, and its other allocations get the same failure.
+    """
+    session.request_timeout = CLIENT_SECONDS
+    sightings: dict[str, Sighting | Failure] = {}
+    failed_clients: dict[str, Failure] = {}
+    for target in choose_targets(targets, results, options, session.began):
+        origin = target.allocation.origin
+        if origin.node_id in failed_clients:
+            sightings[origin.allocation_id] = failed_clients[origin.node_id]
+            continue
+        if session.seconds_left <= session.timeout * _RESERVED_SHARE:
+            break
+        outcome = session.get(_request(target), with_jobs_token=options.may_pass_on_jobs_token)
+        if isinstance(outcome, Failure):
+            outcome = _blame_client(outcome, origin.node_name)
+            failed_clients[origin.node_id] = outcome
+        if outcome is None:
+            outcome = NOTHING_TO_SEE if target.is_new(session.began) else _blame_client(_NO_RESULTS, origin.node_name)
+        sightings[origin.allocation_id] = outcome
+    return sightings
+
+
+def choose_targets(targets: Collection[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
+    """Return the allocations to ask about in one read, in the order in which to ask.
+
+    The jobs with a failing check come first, then those that have changed or are critical, and then the allocations
+    that were not asked about for the longest time.
+    """
+
+    def waiting_time(target: Target) -> float:
+        result = results.get(target.allocation.id)
+        return now.since(result.asked) if result else math.inf
+
+    in_turn = sorted(targets, key=waiting_time, reverse=True)
+    urgent = _find_urgent(in_turn, results, options, now)
+    chosen = {target.allocation.id: target for target in urgent[:MAX_URGENT]}
+    urgent_ids = {target.allocation.id for target in urgent}
+    for target in in_turn:
+        if len(chosen) >= MAX_REQUESTS:
+            break
+        if target.allocation.id in urgent_ids or waiting_time(target) >= options.refresh_seconds:
+            chosen.setdefault(target.allocation.id, target)
+    # A few frozen clients would use up the time of the read, so the others are asked before them.
+    return sorted(chosen.values(), key=lambda target: _has_just_timed_out(target, results, now))
+
+
+def _find_urgent(targets: Sequence[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
+    """Return the allocations that are asked about in every read. Those of a job with a failing check come first."""
+    failing_jobs = set()
+    other_jobs = set()
+    for target in targets:
+        allocation = target.allocation
+        result = results.get(allocation.id)
+        if result and result.streaks:
+            failing_jobs.add(allocation.job)
+        elif (result and result.failure) or now.wall - allocation.changed < CHANGE_SECONDS:
+            other_jobs.add(allocation.job)
+    other_jobs.update(filter(options.is_critical, {target.allocation.job for target in targets}))
+    urgent = [
+        target for target in targets if target.allocation.job in failing_jobs or target.allocation.job in other_jobs
+    ]
+    return sorted(urgent, key=lambda target: target.allocation.job not in failing_jobs)
+
+
+def _has_just_timed_out(target: Target, results: Results, now: Instant) -> bool:
+    result = results.get(target.allocation.id)
+    if result is None or result.failure is None:
+        return False
+    return result.failure.reason is FailureReason.TIMEOUT and now.since(result.asked) < CHANGE_SECONDS
+
+
+def _blame_client(failure: Failure, client: str) -> Failure:
+    if failure.reason is FailureReason.UNAUTHORIZED:
+        return replace(failure.at(f"client {client}"), remedy=_DENIAL_REMEDY)
+    if failure.reason in (FailureReason.TIMEOUT, FailureReason.STATUS, FailureReason.DECODE):
+        return replace(failure.at(f"client {client}"), remedy=_CLIENT_REMEDY)
+    return failure
+
+
+def _request(target: Target) -> Request[Sighting | None]:
+    allocation = target.allocation
+    path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
+    return Request(path, _decode, statuses=(200, 404))
+
+
+class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
+    service: Name = ""
+    check: Name = ""
+    mode: Name = ""
+    status: Name
+    timestamp: Count = 0
+
+
+_BODY = Decoder(dict[Name, _Check] | None)
+
+
+def _decode(reply: Reply) -> Sighting | None:
+    """Return the sighting, or None if the client has no results."""
+    if reply.status == 404 and reply.body.startswith(b"Unknown allocation"):
+        return NOTHING_TO_SEE
+    if reply.status == 404:
+        raise ValueError("not found")
+    # Nomad gives the mode "readiness" to a check with on_update = "ignore".
+    checks = {id_: check for id_, check in (_BODY.decode(reply.body) or {}).items() if check.mode != "readiness"}
+    if not checks:
+        return None
+    if all(check.status == "success" for check in checks.values()):
+        return Sighting(passed_at=min(check.timestamp for check in checks.values()))
+    failed = [
+        FailedRun(check_id=id_, service=shown(check.service), name=shown(check.check), time=check.timestamp)
+        for id_, check in checks.items()
+        if check.status == "failure"
+    ]
+    return Sighting(tuple(failed))

@@ -1,0 +1,153 @@
+"""One read of a region's service checks.
+
+The read fails only if the server does not list the allocations. If a client or Consul does not answer, the results of
+the affected allocations are unknown, and all other results count.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList, is_provider_used, read_allocations
+from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_consul
+from nomad_exporter.jobs.checks.details import KnownDetails, read_details
+from nomad_exporter.jobs.checks.nomad import ask_clients
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.results import Result, Results, Sighting, Target, needs_details, next_result
+from nomad_exporter.jobs.read.check_results import Omission, Provider
+from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
+from nomad_exporter.jobs.read.source import is_too_old
+from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.nomad.session import Session
+
+USAGE_SECONDS = 60.0
+"""How often the servers are asked whether any job has checks of a provider that is not monitored."""
+
+_CONSUL_SHARE = 0.4
+"""The largest share of a read's timeout that Consul may take, so that a frozen Consul leaves time for the clients."""
+
+
+class Usage(NamedTuple):
+    """Whether jobs have, or may have, checks of a provider."""
+
+    is_used: bool
+    asked: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Checks:
+    """The checks of a region, as of the read that ``began`` at this instant."""
+
+    began: Instant
+    allocations: AllocationList = field(default_factory=AllocationList)
+    details: KnownDetails = field(default_factory=KnownDetails)
+    results: Mapping[Provider, Results] = field(default_factory=dict)
+    """The results of each monitored provider. An allocation is missing until it has had its turn."""
+    omissions: Mapping[Provider, Omission] = field(default_factory=dict)
+    """The providers that are not monitored, although they are used."""
+    usage: Mapping[Provider, Usage] = field(default_factory=dict)
+    consul: ConsulMemory = field(default_factory=ConsulMemory)
+    failure: Failure | None = None
+    """The first failure of a request for details."""
+    is_token_passed_on: bool = False
+    invalid_fields: tuple[str, ...] = ()
+    omitted: Mapping[str, int] = field(default_factory=dict)
+
+
+def read_checks(session: Session, options: CheckOptions, previous: Checks | None) -> Checks | Failure:
+    """Read the checks of a region, or as many of them as the limits of one read allow."""
+    before = previous or Checks(began=session.began)
+    if is_too_old(options.jobs.version):
+        return Checks(began=session.began)
+    servers = JobSession(session, options.jobs)
+    usage = {provider: _read_usage(servers, provider, before.usage.get(provider)) for provider in options.omissions}
+    omissions = {provider: omission for provider, omission in options.omissions.items() if usage[provider].is_used}
+    checks = Checks(began=session.began, usage=usage, omissions=omissions)
+    providers = frozenset(Provider).difference(options.omissions)
+    if not providers:
+        return checks
+
+    allocations = read_allocations(servers, providers, options.jobs, before.allocations)
+    if isinstance(allocations, Failure):
+        return allocations
+    details = read_details(servers, allocations, _find_open_starts(allocations, before, session.began), before.details)
+    checks = replace(
+        checks,
+        allocations=allocations,
+        details=details,
+        failure=servers.failure,
+        is_token_passed_on=Provider.NOMAD in providers and options.has_acls and options.may_pass_on_jobs_token,
+    )
+    if options.consul:
+        timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
+        checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
+    if Provider.NOMAD in providers:
+        targets = find_targets(checks, Provider.NOMAD)
+        sightings = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
+        checks = _with_sightings(checks, Provider.NOMAD, targets, sightings, before)
+    return checks
+
+
+def find_targets(checks: Checks, provider: Provider) -> list[Target]:
+    """Return the allocations that are known to have checks of a provider."""
+    targets = []
+    for allocation in checks.allocations.by_id.values():
+        definition = checks.details.definition_of(allocation)
+        if definition and provider in definition.providers:
+            targets.append(Target(allocation, definition))
+    return targets
+
+
+def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -> Usage:
+    if before and servers.began.since(before.asked) < USAGE_SECONDS:
+        return before
+    is_used = is_provider_used(servers, provider)
+    if not isinstance(is_used, Failure):
+        return Usage(is_used, servers.began)
+    # Without read-job, the verdicts about jobs already say that checks are not monitored.
+    may_be_used = not is_token_at_fault(is_used) and (before is None or before.is_used)
+    return Usage(may_be_used, servers.began)
+
+
+def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant) -> list[Allocation]:
+    """Return the allocations whose checks have failed in an earlier read, perhaps only because they are starting."""
+    found = []
+    for results in before.results.values():
+        for id_, result in results.items():
+            allocation = allocations.by_id.get(id_) if result.streaks else None
+            definition = before.details.definition_of(allocation) if allocation else None
+            if allocation and definition and needs_details(Target(allocation, definition), result, now):
+                found.append(allocation)
+    return found
+
+
+def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
+    targets = find_targets(checks, Provider.CONSUL)
+    if not targets:
+        return replace(_with_sightings(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
+    sightings, memory = ask_consul(session, targets, before.consul)
+    checks = replace(checks, consul=memory)
+    is_whole_region = not (options.jobs.only_id or options.jobs.only_namespace)
+    if is_whole_region and memory.is_other_consul and not all(target.is_new(checks.began) for target in targets):
+        return replace(checks, omissions={**checks.omissions, Provider.CONSUL: Omission.OTHER_CONSUL})
+    return _with_sightings(checks, Provider.CONSUL, targets, sightings, before)
+
+
+def _with_sightings(
+    checks: Checks,
+    provider: Provider,
+    targets: list[Target],
+    sightings: Mapping[str, Sighting | Failure],
+    before: Checks,
+) -> Checks:
+    """Return ``checks`` with the results of a provider. An allocation without a new sighting keeps its result."""
+    earlier = before.results.get(provider, {})
+    results: dict[str, Result] = {id_: result for id_, result in earlier.items() if id_ in checks.allocations.by_id}
+    for target in targets:
+        id_ = target.allocation.id
+        if id_ in sightings:
+            results[id_] = next_result(target, sightings[id_], earlier.get(id_), checks.details, checks.began)
+    return replace(checks, results={**checks.results, provider: results})

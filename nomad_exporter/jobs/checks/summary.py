@@ -1,0 +1,178 @@
+"""Adds up the results of single allocations for each task group. All is pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from msgspec import structs
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.checks.allocations import Allocation
+from nomad_exporter.jobs.checks.results import Result, Standing, Streak
+from nomad_exporter.jobs.checks.source import Checks
+from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider, RegionChecks
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
+
+MAX_RESULT_AGE = 600.0
+"""For how many seconds a result counts if its allocation has not had another turn."""
+
+LASTING_SECONDS = 25.0
+"""For how long a check must be seen failing until its problem is confirmed. That takes three reads by default."""
+
+_TOO_OLD = Failure(
+    FailureReason.TOO_LARGE,
+    "too many allocations have Nomad's checks to ask about each every ten minutes",
+    remedy="Lower --poll.jobs-interval, or check the latency between the exporter, the servers and the clients. "
+    "To read none of these checks, set --no-poll.nomad-checks.",
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SummedChecks:
+    """The checks of a region after one read."""
+
+    region: RegionChecks
+    providers: frozenset[Provider] = frozenset()
+    """The monitored providers that run checks in the region."""
+    oldest: Instant | None = None
+    """When the oldest of the known results was read. None if no result is known."""
+
+
+class _Seen(NamedTuple):
+    """What one provider has shown of one allocation. The provider is None if the allocation's job was not read."""
+
+    provider: Provider | None
+    result: Result | None
+    is_unknown: bool
+    failure: Failure | None = None
+
+    def has_standing(self, *standings: Standing) -> bool:
+        return self.result is not None and self.result.standing in standings
+
+
+class _Member(NamedTuple):
+    """An allocation of a task group, with what each of its monitored providers has shown."""
+
+    allocation: Allocation
+    seen: Sequence[_Seen]
+
+    @property
+    def faults(self) -> list[tuple[Provider, Streak, Instant]]:
+        """The checks that keep failing, each with the instant of its newest sighting."""
+        return [
+            (each.provider, streak, each.result.answered)
+            for each in self.seen
+            if each.provider and each.result and each.result.answered and each.result.standing is Standing.FAILING
+            for streak in each.result.streaks
+            if streak.is_repeated
+        ]
+
+
+def sum_checks(checks: Checks) -> SummedChecks:
+    """Return the results of each task group that has monitored checks, or that may have some."""
+    members: dict[JobKey, dict[str, list[_Member]]] = defaultdict(lambda: defaultdict(list))
+    providers: set[Provider] = set()
+    known = []
+    for allocation in checks.allocations.by_id.values():
+        seen = _look_up(allocation, checks)
+        members[allocation.job][allocation.group].append(_Member(allocation, seen))
+        providers.update(each.provider for each in seen if each.provider)
+        known += [each.result.answered for each in seen if each.result and not each.is_unknown]
+    by_job = {key: _sum_job(groups) for key, groups in members.items()}
+    region = RegionChecks(
+        by_job={key: job for key, job in by_job.items() if job.groups},
+        omissions=checks.omissions,
+        is_token_passed_on=checks.is_token_passed_on,
+    )
+    oldest = min(filter(None, known), key=lambda instant: instant.monotonic, default=None)
+    return SummedChecks(region=region, providers=frozenset(providers), oldest=oldest)
+
+
+def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
+    """Return what is left of results that are no longer read. All are unknown, but a fault stays a fault."""
+    by_job = {
+        key: JobChecks(
+            tuple(structs.replace(group, passing=0, unknown=group.allocations) for group in job.groups), failure
+        )
+        for key, job in checks.by_job.items()
+    }
+    return replace(checks, by_job=by_job, is_current=False, failure=failure)
+
+
+def _look_up(allocation: Allocation, checks: Checks) -> list[_Seen]:
+    definition = checks.details.definition_of(allocation)
+    if definition is None:
+        # After an update in place, the results of the previous version are the best that is known.
+        earlier = [(provider, results.get(allocation.id)) for provider, results in checks.results.items()]
+        seen = [_Seen(provider, result, True, checks.failure) for provider, result in earlier if result]
+        return seen or [_Seen(None, None, is_unknown=True, failure=checks.failure)]
+    return [
+        _judge_age(provider, results.get(allocation.id), checks.began)
+        for provider, results in checks.results.items()
+        if provider in definition.providers
+    ]
+
+
+def _judge_age(provider: Provider, result: Result | None, now: Instant) -> _Seen:
+    if result is None:
+        return _Seen(provider, None, is_unknown=True)
+    failure = result.failure
+    if failure is None and now.since(result.asked) > MAX_RESULT_AGE:
+        failure = _TOO_OLD
+    return _Seen(provider, result, failure is not None or result.standing is Standing.UNDECIDED, failure)
+
+
+def _sum_job(groups: dict[str, list[_Member]]) -> JobChecks:
+    checked = {name: members for name, members in sorted(groups.items()) if any(member.seen for member in members)}
+    failures = (each.failure for members in checked.values() for member in members for each in member.seen)
+    return JobChecks(
+        tuple(_sum_group(name, members) for name, members in checked.items()), next(filter(None, failures), None)
+    )
+
+
+def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
+    unknown = sum(any(each.is_unknown for each in member.seen) for member in members)
+    passing = sum(map(_is_passing, members))
+    group = GroupChecks(name=name, allocations=len(members), passing=passing, unknown=unknown)
+    failing = [member for member in members if passing < len(members) and member.faults]
+    if not failing:
+        return group
+    faults = [(member.allocation, *fault) for member in failing for fault in member.faults]
+    allocation, provider, oldest, _ = min(
+        faults, key=lambda fault: (fault[2].newest.is_warning, fault[2].began.monotonic)
+    )
+    is_lasting = any(seen_at.since(streak.began) >= LASTING_SECONDS for _, _, streak, seen_at in faults)
+    return structs.replace(
+        group,
+        failing=len(failing),
+        warning=sum(all(streak.newest.is_warning for _, streak, _ in member.faults) for member in failing),
+        oldest_failure=FailingCheck(
+            provider=provider,
+            service=oldest.newest.service,
+            name=oldest.newest.name,
+            origin=allocation.origin,
+            began=oldest.began.wall,
+        ),
+        is_confirmed=is_lasting and not _may_soon_be_down(members),
+    )
+
+
+def _is_passing(member: _Member) -> bool:
+    return bool(member.seen) and all(
+        each.has_standing(Standing.PASSING) and not each.is_unknown for each in member.seen
+    )
+
+
+def _may_soon_be_down(members: Sequence[_Member]) -> bool:
+    """Return whether all other allocations have just failed once. An alert now would be followed by a second one."""
+    others = [member for member in members if not member.faults]
+    return bool(others) and all(any(map(_has_just_failed, member.seen)) for member in others)
+
+
+def _has_just_failed(seen: _Seen) -> bool:
+    has_failed = seen.result is not None and bool(seen.result.streaks) and seen.failure is None
+    return has_failed and seen.has_standing(Standing.FAILED_ONCE, Standing.UNDECIDED)

@@ -1,0 +1,115 @@
+"""What the results of service checks mean for a service or a system job, and the texts about them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from nomad_exporter.base.text import format_count, printable, truncate
+from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
+from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.jobs.judge.texts import join_fragments, name_groups
+from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict
+from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
+from nomad_exporter.jobs.read.model import Group, Job
+from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
+
+MAX_NAME_LENGTH = 100
+"""The maximum length of the name of a service or a check in a message."""
+
+_CAUSES: Mapping[Provider, Cause] = {Provider.NOMAD: Cause.NOMAD_CHECK, Provider.CONSUL: Cause.CONSUL_CHECK}
+
+_STATES_THAT_EXPLAIN = frozenset({JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMENT_STUCK, JobState.UNHEALTHY})
+"""The states that say why checks fail, and so say more than ``CHECKS_FAILING``."""
+
+_DEFAULT_NAME = 'service: "'
+"""What the name begins with that Nomad gives to a check without a name."""
+
+
+class _Fault(NamedTuple):
+    """A task group in which checks fail."""
+
+    group: Group
+    checks: GroupChecks
+    oldest: FailingCheck
+
+    @property
+    def running(self) -> int:
+        """The running allocations. The list of checks lacks those of a version that has no checks."""
+        return max(self.checks.allocations, self.group.running or 0)
+
+    @property
+    def condition(self) -> Condition:
+        """How much of the group is affected."""
+        is_down = self.checks.failing - self.checks.warning >= self.running
+        return Condition.DOWN if is_down else Condition.DEGRADED
+
+
+def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
+    """Return the verdict about a job, given the verdict that follows from its allocations alone.
+
+    Failing checks decide the state only if they make the condition worse. Unknown results change only the message.
+    """
+    if not checks.groups or verdict.state in IDLE_STATES:
+        return verdict
+    unknown = _mention_unknown(checks)
+    fault = min(_find_faults(job, checks), key=lambda fault: fault.condition.rank, default=None)
+    if fault is None:
+        passing = _mention_passing(checks) if verdict.ok else ""
+        return replace(verdict, explanation=join_fragments(verdict.explanation, unknown or passing))
+
+    explanation = join_fragments(verdict.explanation, unknown, _describe_fault(job, fault))
+    if fault.condition.rank < verdict.condition.rank:
+        verdict = _worsened(verdict, job, fault)
+    return replace(verdict, explanation=explanation, failing_check=_name_check(fault.oldest))
+
+
+def _find_faults(job: Job, checks: JobChecks) -> list[_Fault]:
+    # The checks can be a few seconds older than the counts, and so be about a group that has stopped since.
+    groups = {group.name: group for group in job.groups if group.wanted != 0 and group.running != 0}
+    return [
+        _Fault(groups[each.name], each, each.oldest_failure)
+        for each in checks.groups
+        if each.oldest_failure and each.name in groups
+    ]
+
+
+def _worsened(verdict: JobVerdict, job: Job, fault: _Fault) -> JobVerdict:
+    if verdict.state in _STATES_THAT_EXPLAIN:
+        return replace(verdict, condition=fault.condition)
+    trouble = Trouble(
+        cause=_CAUSES[fault.oldest.provider],
+        group=fault.group.name,
+        origin=fault.oldest.origin,
+        phase=Phase.RUNNING,
+        began=fault.oldest.began,
+    )
+    diagnosis = Diagnosis(JobState.CHECKS_FAILING, trouble=trouble)
+    return build_verdict(
+        job.key, diagnosis, verdict.finding, condition=fault.condition, valid_until=verdict.valid_until
+    )
+
+
+def _describe_fault(job: Job, fault: _Fault) -> str:
+    failing = fault.checks.failing
+    allocations = f"{failing} of {format_count(fault.running, 'allocation')}{name_groups(job, [fault.group])}"
+    if fault.checks.warning == failing:
+        return f"a service check warns in {allocations}"
+    return f"a service check fails in {allocations}"
+
+
+def _name_check(check: FailingCheck) -> str:
+    service = truncate(check.service, MAX_NAME_LENGTH)
+    if check.name.startswith(_DEFAULT_NAME):
+        return printable(f"unnamed check of service {service}")
+    return printable(f"check {truncate(check.name, MAX_NAME_LENGTH)} of service {service}")
+
+
+def _mention_unknown(checks: JobChecks) -> str:
+    return f"the checks of {format_count(checks.unknown, 'allocation')} are unknown" if checks.unknown else ""
+
+
+def _mention_passing(checks: JobChecks) -> str:
+    passing = sum(group.passing for group in checks.groups)
+    return f"the checks of {format_count(passing, 'allocation')} pass" if passing else ""
