@@ -119,8 +119,26 @@ RUN_FAILED = broken("periodic_job_failed").lasting(2)
 FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
 STALLED = Phase((problem(REGION, "scheduling_stalled"),))
 STALLED_AND_DOWN_WHEN_LAST_READ = Phase((problem(REGION, "jobs_unread"), *STALLED.series, IS_DOWN.series[-1]))
+CHECKS_FAIL = state("checks_failing", "down", IS_DOWN.series[-1]).lasting(2)
+CHECKS_UNKNOWN = problem(REGION, "checks_unknown", cause="refused")
+UNKNOWN_CHECKS = f'nomad_job_allocations_unknown_checks{{{JOB},task_group="app"}}'
 
 COURSES = [
+    case(
+        "exporter that restarts without the results of failing checks resolves nothing for 15 minutes",
+        course(CHECKS_FAIL, NO_EXPORTER.lasting(1), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
+        {**always(DOWN, 5, 21), 28: {}},
+    ),
+    case(
+        "unknown checks of other jobs do not keep an alert",
+        course(CHECKS_FAIL, state("running", "ok", CHECKS_UNKNOWN)) | {UNKNOWN_CHECKS: [(0, LONG)]},
+        {6: DOWN, 12.5: {}},
+    ),
+    case(
+        "unknown checks do not keep the alert of a job whose checks were not failing",
+        course(IS_DOWN.lasting(2), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
+        {6: DOWN, 12.5: {}},
+    ),
     case(
         "changes of the cause and of the texts are one alert",
         course(
@@ -233,6 +251,7 @@ REGIONS = [
         {19.5: {}, 20: INCOMPLETE},
     ),
     case("jobs that stay unknown are told", region(nomad_cluster_jobs=UNKNOWN), {14.5: {}, 15: INCOMPLETE}),
+    case("checks that stay unknown are told", region() | {CHECKS_UNKNOWN: [(1, LONG)]}, {14.5: {}, 15: INCOMPLETE}),
     case("omitted jobs are told", region(nomad_exporter_poll_omitted_values=OMITTED), {14.5: {}, 15: INCOMPLETE}),
 ]
 

@@ -53,8 +53,8 @@ JUDGING_SHARE = 0.05
 _OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
     Obstacle.PERMISSION: Remedy(
         "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; "
-        "see docs/security.md. Only servers receive that token, so give the address of a server, or add "
-        "--nomad.discover."
+        "see docs/security.md. The exporter sends that token only to servers, so give the address of a server, or "
+        "add --nomad.discover."
     ),
     Obstacle.VERSION: Remedy("Upgrade the servers to Nomad 1.4 or later."),
 }

@@ -1,0 +1,140 @@
+"""When a failing check is a fault, for both providers. Counts are the passing, failing and unknown allocations."""
+
+import pytest
+
+from tests.support.check_server import SECOND, SECRET, check
+
+EVERY_READ = {"refresh_seconds": 0.0}
+
+
+def test_check_is_a_fault_at_its_second_failure_and_confirmed_at_the_third_read(server, provider):
+    first, _ = server.run(provider=provider)
+    assert server.counts() == (2, 0, 0)
+    first.fail()
+    assert server.counts(**EVERY_READ) == (1, 0, 0)
+
+    group = server.read_group()
+    assert (group.passing, group.failing, group.is_confirmed) == (1, 1, False)
+    failure = group.oldest_failure
+    assert (failure.provider, failure.service, failure.name) == (provider, "shop", "alive")
+    assert failure.origin.allocation_id == first.id
+    assert server.read_group().is_confirmed
+    assert SECRET not in repr(server.previous)
+
+    first.recover()
+    assert server.counts() == (2, 0, 0)
+
+
+def test_one_failed_run_is_no_fault_however_often_it_is_seen(server, provider):
+    [only] = server.run(count=1, provider=provider, checks=[check(interval=3600)])
+    server.read()
+    only.fail()
+    assert server.counts(20) == (0, 0, 0)
+    assert server.counts(240) == (0, 1, 0)
+
+
+def test_single_failures_of_different_checks_are_no_fault(server, provider):
+    [only] = server.run(count=1, provider=provider, checks=[check("alive"), check("port")])
+    server.read()
+    for name in ["alive", "port"] * 3:
+        only.statuses = {name: "critical"}
+        assert server.counts(**EVERY_READ) == (0, 0, 0)
+
+
+def test_failure_at_the_first_sighting_is_unknown_until_the_check_runs_again(server, provider):
+    [only] = server.run(count=1, provider=provider)
+    only.fail()
+    job = server.read_job()
+    assert (job.unknown, job.failure) == (1, None)
+    assert server.counts() == (0, 1, 0)
+
+
+def test_check_with_on_update_ignore_is_no_fault(server, provider):
+    [only] = server.run(count=1, provider=provider, checks=[check(), check("warm", "ignore")])
+    only.fail(name="warm")
+    assert server.counts(4) == (1, 0, 0)
+
+
+def test_group_whose_checks_are_all_ignored_is_not_asked_about(server, provider):
+    server.run(provider=provider, checks=[check(on_update="ignore")])
+    assert server.read().region.by_job == {}
+    assert not server.paths_with("/v1/client/") + server.paths_with("/v1/health/")
+
+
+def test_canary_does_not_count(server, provider):
+    server.run(count=1, provider=provider)
+    [canary] = server.run(count=1, provider=provider, canary=True)
+    canary.fail()
+    group = server.read_group(4)
+    assert (group.allocations, group.failing) == (1, 0)
+
+
+@pytest.mark.parametrize(("update", "reads"), [({}, 19), ({"HealthyDeadline": 900 * SECOND}, 59)])
+def test_allocation_may_fail_until_its_healthy_deadline(server, provider, update, reads):
+    server.start(provider, update=update)
+    assert {server.counts() for _ in range(reads)} == {(0, 0, 0)}
+    assert server.counts() == (0, 1, 0)
+
+
+def test_start_is_over_when_the_checks_were_seen_passing(server, provider):
+    new = server.start(provider)
+    server.read(2)
+    new.recover()
+    server.read()
+    new.fail()
+    assert server.counts(2, **EVERY_READ) == (0, 1, 0)
+
+
+@pytest.mark.parametrize(
+    ("healthy", "health_check", "failing"),
+    [(True, "checks", 1), (False, "checks", 1), (True, "task_states", 0), (True, "manual", 0)],
+)
+def test_start_is_over_when_nomad_has_judged_it_by_its_checks(server, provider, healthy, health_check, failing):
+    new = server.start(provider, update={"HealthCheck": health_check})
+    new.healthy = healthy
+    assert server.counts(3) == (0, failing, 0)
+
+
+def test_restart_is_a_new_start_although_the_last_result_still_passes(server, provider):
+    [only] = server.run(count=1, provider=provider, checks=[check(interval=30)])
+    server.read(2)
+    only.changed = server.now.wall + 14
+    only.events.append(("Restart Signaled", only.changed))
+    assert server.counts() == (1, 0, 0)
+    only.fail()
+    assert {server.counts()[1] for _ in range(18)} == {0}
+    assert server.counts(2) == (0, 1, 0)
+
+
+def test_change_without_a_restart_excuses_nothing(server, provider):
+    [only] = server.run(count=1, provider=provider, update={"HealthCheck": "task_states"})
+    server.read()
+    only.changed = server.now.wall
+    only.fail()
+    assert server.counts(2) == (0, 1, 0)
+
+
+def test_restart_does_not_end_a_fault(server, provider):
+    [only] = server.run(count=1, provider=provider)
+    only.fail()
+    server.read(2)
+    only.changed = server.now.wall
+    only.events.append(("Restarting", only.changed))
+    assert server.counts() == (0, 1, 0)
+
+
+def test_fault_is_not_confirmed_while_the_whole_group_may_follow(server, provider):
+    first, second = server.run(provider=provider)
+    server.read()
+    first.fail()
+    server.read(2, **EVERY_READ)
+    second.fail()
+    assert not server.read_group().is_confirmed
+    group = server.read_group()
+    assert (group.failing, group.is_confirmed) == (2, True)
+
+
+def test_results_stay_equal_while_nothing_changes(server, provider):
+    first, _ = server.run(provider=provider)
+    first.fail()
+    assert server.read(4).region == server.read(3).region

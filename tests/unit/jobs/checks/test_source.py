@@ -1,0 +1,106 @@
+"""A whole read of checks: its requests to the server, and what it says about providers that are not monitored."""
+
+import pytest
+
+from nomad_exporter.jobs.checks.source import USAGE_SECONDS
+from nomad_exporter.jobs.checks.summary import as_outdated
+from nomad_exporter.jobs.read.check_results import Omission
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.nomad.reply import Reply
+from tests.support.answers import REFUSED
+from tests.support.check_server import check
+from tests.support.job_server import DENIED
+
+NOTHING_ON = {"has_acls": True, "consul": None}
+
+
+def test_read_at_rest_asks_the_server_only_for_the_index(server):
+    server.run()
+    server.read()
+    assert len(server.paths_with("/v1/allocation/")) == 1
+    server.read()
+    assert [path for path, _ in server.requests] == server.paths_with("&prefix=")
+
+
+def test_each_version_of_a_job_has_its_own_checks(server):
+    server.run(count=1, checks=[check(on_update="ignore")])
+    server.run(count=1, version=1)
+    group = server.read_group()
+    assert (group.allocations, group.passing, group.unknown) == (2, 1, 0)
+
+
+def test_purged_job_does_not_lend_its_checks_to_a_new_job_of_the_same_version(server):
+    [old] = server.run(count=1, checks=[check(on_update="ignore")])
+    server.read()
+    old.job = ""
+    server.run(count=1)
+    assert server.counts() == (1, 0, 0)
+
+
+def test_allocations_whose_job_cannot_be_read_are_unknown_and_keep_their_fault(server):
+    first, second = server.run()
+    first.fail()
+    server.read(2)
+    first.version = second.version = 1
+    server.faults["/v1/allocation/"] = Reply(500, b"rpc error")
+    job = server.read_job()
+    assert (job.groups[0].failing, job.unknown, job.failure.status) == (1, 2, 500)
+
+
+def test_nomad_without_any_in_filters_lists_all_running_allocations(server):
+    server.run()
+    server.faults["TaskGroups"] = Reply(400, b"failed to read filter expression")
+    assert server.counts() == (2, 0, 0)
+
+
+def test_only_the_selected_jobs_are_read(server):
+    server.run()
+    server.run("api")
+    server.read(jobs=JobOptions(only_id="api"))
+    assert {each.job for each in server.asked()} == {"api"}
+
+
+def test_read_fails_without_the_list_and_the_old_results_become_unknown(server):
+    first, _ = server.run()
+    first.fail()
+    last_known = server.read(2).region
+    server.faults["/v1/allocations"] = REFUSED
+    assert server.read() == REFUSED
+    [job] = as_outdated(last_known, REFUSED).by_job.values()
+    assert (job.groups[0].passing, job.groups[0].failing, job.unknown, job.failure) == (0, 1, 2, REFUSED)
+
+
+@pytest.mark.parametrize(
+    ("used", "options", "omissions"),
+    [
+        ([], NOTHING_ON, {}),
+        (["nomad"], NOTHING_ON, {"nomad": Omission.ACLS}),
+        (["consul"], NOTHING_ON, {"consul": Omission.NO_CONSUL}),
+        (["nomad", "consul"], {"wants_nomad": False}, {"nomad": Omission.SWITCHED_OFF}),
+    ],
+)
+def test_provider_is_called_not_monitored_only_if_a_job_uses_it(server, used, options, omissions):
+    for provider in used:
+        server.run(provider, provider=provider)
+    assert server.read(**options).region.omissions == omissions
+
+
+def test_unmonitored_providers_cost_two_requests_a_minute(server):
+    server.read(**NOTHING_ON)
+    assert len(server.requests) == 2
+    server.run()
+    assert server.read(**NOTHING_ON).region.omissions == {}
+    assert server.requests == []
+    server.now += USAGE_SECONDS
+    assert server.read(**NOTHING_ON).region.omissions == {"nomad": Omission.ACLS}
+
+
+@pytest.mark.parametrize(("reply", "omissions"), [(Reply(400, b"no filter"), 2), (DENIED, 0)])
+def test_provider_counts_as_used_if_the_server_cannot_tell_unless_read_job_is_missing(server, reply, omissions):
+    server.faults["/v1/allocations"] = reply
+    assert len(server.read(**NOTHING_ON).region.omissions) == omissions
+
+
+def test_old_nomad_is_not_asked(server):
+    server.read(jobs=JobOptions(version="1.3.16"))
+    assert server.requests == []
