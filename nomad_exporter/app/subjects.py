@@ -12,7 +12,7 @@ from nomad_exporter.config.jobs import JobsConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.node_names import node_names
-from nomad_exporter.jobs.checks.options import CheckOptions, has_acls
+from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
 from nomad_exporter.jobs.judge.all_jobs import is_selected, judge_jobs
@@ -116,7 +116,7 @@ def _read_checks(
     options = CheckOptions(
         jobs=_options_of(server),
         wants_nomad=config.checks.nomad,
-        has_acls=has_acls(server),
+        may_have_acls=may_have_acls(server),
         consul=consul,
         is_critical=partial(is_selected, patterns=config.jobs.critical),
         refresh_seconds=config.checks.interval * REFRESH_INTERVALS,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from urllib.parse import parse_qs, urlsplit
 
 from nomad_exporter.base.clock import Instant
@@ -47,11 +48,14 @@ class Running:
     statuses: dict = field(default_factory=dict)
     """Consul's word for the status of each check that does not pass, or ``pending``."""
     service: str = "shop"
+    other_tasks: tuple = ()
     version: int = 0
     healthy: bool | None = True
     canary: bool = False
     update: dict = field(default_factory=dict)
     changed: float = START - 86400
+    judged: float = START - 86000
+    is_listed: bool = True
     events: list = field(default_factory=lambda: [("Started", START - 86400)])
 
     def fail(self, status="critical", name="alive"):
@@ -95,7 +99,7 @@ class CheckServer:
 
     def read(self, times=1, **options):
         """Read the checks once in each of so many intervals, and return the last summary or the failure."""
-        options = {"has_acls": False, "consul": self.ask_consul, "refresh_seconds": 1.5 * INTERVAL, **options}
+        options = {"may_have_acls": False, "consul": self.ask_consul, "refresh_seconds": 1.5 * INTERVAL, **options}
         for _ in range(times):
             self.now += INTERVAL
             self.requests = []
@@ -144,7 +148,7 @@ class CheckServer:
         return json_reply({each["Name"]: self._nomad_result(allocation, each) for each in allocation.checks})
 
     def _list(self, query):
-        stubs = [_stub(each) for each in self.allocations if each.job]
+        stubs = [_stub(each) for each in self.allocations if each.is_listed]
         index, before = self._listed
         self._listed = (index if stubs == before else index + 1, stubs)
         expression = query.get("filter", [""])[0]
@@ -171,7 +175,7 @@ class CheckServer:
         self.requests.append((path, with_jobs_token))
         if "consul" in self.faults:
             return self.faults["consul"]
-        registered = [each for each in self.allocations if each.provider == "consul" and each.job]
+        registered = [each for each in self.allocations if each.provider == "consul" and each.is_listed]
         checks = {(each["Node"], each["CheckID"]): each for one in registered for each in _consul_checks(one)}
         checks.update({(each["Node"], each["CheckID"]): each for each in self.consul_checks})
         expression = parse_qs(urlsplit(path).query)["filter"][0]
@@ -223,6 +227,7 @@ def _stub(allocation):
 
 def _details(allocation):
     service = {"Name": allocation.service, "Provider": allocation.provider, "Checks": allocation.checks}
-    group = {"Name": "app", "Tasks": [{"Services": [service]}], "Update": allocation.update}
+    group = {"Name": "app", "Tasks": [{"Services": [service]}, *allocation.other_tasks], "Update": allocation.update}
     events = [{"Type": kind, "Time": int(time) * SECOND} for kind, time in allocation.events]
-    return {**_stub(allocation), "Job": {"TaskGroups": [group]}, "TaskStates": {"app": {"Events": events}}}
+    status = {"Healthy": allocation.healthy, "Timestamp": datetime.fromtimestamp(allocation.judged, UTC).isoformat()}
+    return {"Job": {"TaskGroups": [group]}, "TaskStates": {"app": {"Events": events}}, "DeploymentStatus": status}

@@ -41,8 +41,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     version: int
     """The version of the job that the allocation runs."""
     group: str
-    has_health: bool
-    """Whether Nomad has marked the allocation as healthy or as unhealthy. It does that once, after the start."""
+    is_healthy: bool | None
+    """How Nomad has judged the allocation's start, which it does only once. None if Nomad has not judged it."""
     changed: float
     """The Unix time of the allocation's last change. No task has started or restarted since."""
 
@@ -142,7 +142,7 @@ def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -
             namespace=entry.namespace,
             version=entry.job_version,
             group=shown(entry.task_group),
-            has_health=status.healthy is not None,
+            is_healthy=status.healthy,
             changed=to_seconds(entry.modify_time),
         )
     return AllocationList(by_id=by_id, providers=providers, index=decode_index(reply))

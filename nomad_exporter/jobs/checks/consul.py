@@ -3,9 +3,10 @@
 Consul answers a token without permission with an empty list, and the checks of a dead agent stay passing. So a check
 passes only if Consul has listed it, and if its agent is listed as alive.
 
-The list of all checks is long, and is read rarely. In between, a short list has the checks that do not pass, the
-agents, and the checks of a few allocations. One of these allocations is a *witness*, which was passing before. If the
-short list lacks the witness, the token may have lost its permission, and the long list decides.
+In a large region, the list of all checks is long, and is read only once a minute. In between, a short list has the
+checks that do not pass, the agents, and the checks of a few allocations. One of these allocations is a *witness*, which
+was passing before. If the short list lacks the witness, the token may have lost its permission, and the long list
+decides.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 import msgspec
@@ -22,7 +23,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.details import ConsulCheck, OnUpdate
-from nomad_exporter.jobs.checks.results import NOTHING_TO_SEE, FailedRun, Sighting, Target
+from nomad_exporter.jobs.checks.results import Absence, FailedRun, Look, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import escape, shown
 from nomad_exporter.nomad.consul_failures import consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -33,11 +34,11 @@ from nomad_exporter.nomad.sizes import MIB
 CONSUL_SECONDS = 4.0
 """The timeout for all requests to Consul in one read."""
 
-LONG_LIST_SECONDS = 600.0
-"""The longest time between two reads of all checks."""
+LONG_LIST_SECONDS = 55.0
+"""The time after which the long list is read again. Only that list shows that passing checks still exist."""
 
 MAX_NAMED = 200
-"""How many allocations the request for the short list may name. With more, the long list is read."""
+"""How many allocations the request for the short list may name. A region with no more always gets the long list."""
 
 BODY_LIMIT = 64 * MIB
 """The maximum size of a list. A check has about 350 bytes, and up to 4 kB more for its output."""
@@ -90,7 +91,7 @@ class ConsulMemory:
 
 def ask_consul(
     session: Session, targets: Collection[Target], before: ConsulMemory
-) -> tuple[dict[str, Sighting | Failure], ConsulMemory]:
+) -> tuple[dict[str, Look], ConsulMemory]:
     """Return what Consul says about each allocation, by the allocation's ID, and the memory for the next read."""
     now = session.began
     ids = [target.allocation.id for target in targets]
@@ -99,28 +100,31 @@ def ask_consul(
     if listed is None:
         listed = session.get(_request(f'ServiceID matches "^{_PREFIX}" or ServiceID == ""'))
     if isinstance(listed, Failure):
-        # The memory is dropped, because anything can happen to Consul while it does not answer.
-        return dict.fromkeys(ids, consul_failure(listed)), ConsulMemory(knows_region=before.knows_region)
+        # Anything can happen to the checks while Consul does not answer, so the next read gets the long list.
+        return dict.fromkeys(ids, consul_failure(listed)), replace(before, passing={})
 
-    sightings: dict[str, Sighting | Failure] = {}
+    looks = {}
     passing = {}
     for target in targets:
         id_ = target.allocation.id
         checks = listed.by_allocation.get(id_, ())
-        agent = checks[0].node if checks else None
-        if agent is None and not is_long:
-            agent = before.passing.get(id_)
-        sighting = _sighting(target, agent, checks, listed, now)
-        sightings[id_] = sighting
-        if agent and isinstance(sighting, Sighting) and sighting.passed_at is not None:
+        # The short list leaves out the passing checks of these allocations.
+        known_agent = None if is_long else before.passing.get(id_)
+        agent = checks[0].node if checks else known_agent
+        look = _look(target, agent, checks, listed, now)
+        is_passing = isinstance(look, Sighting) and look.passed_at is not None
+        if is_passing and not known_agent and _lacks_a_service(target, checks):
+            look = Absence(_NOT_LISTED)
+        elif is_passing and agent:
             passing[id_] = agent
+        looks[id_] = look
     memory = ConsulMemory(
         passing=passing,
         long_list_read=now if is_long else before.long_list_read,
         knows_region=before.knows_region or any(id_ in listed.by_allocation for id_ in ids),
         knows_others=bool(listed.by_allocation),
     )
-    return sightings, memory
+    return looks, memory
 
 
 def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory) -> _Listed | Failure | None:
@@ -129,7 +133,7 @@ def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory)
         return None
     doubtful = [id_ for id_ in ids if id_ not in before.passing]
     witness = next((id_ for id_ in ids if id_ in before.passing), None)
-    if witness is None or len(doubtful) > MAX_NAMED:
+    if witness is None or len(ids) <= MAX_NAMED or len(doubtful) > MAX_NAMED:
         return None
     # An ID from Nomad is hexadecimal. Anything else must not become part of the expression.
     names = "|".join(re.sub(r"[^0-9a-f]", ".", id_[:_SHORT_ID]) for id_ in [witness, *doubtful])
@@ -140,16 +144,21 @@ def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory)
     return None
 
 
-def _sighting(
-    target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant
-) -> Sighting | Failure:
+def _lacks_a_service(target: Target, checks: Sequence[_Check]) -> bool:
+    """Return whether a service with a check that counts is missing, as it is if the token may read only the others."""
+    listed = {check.service_name for check in checks}
+    defined = {each.service for each in target.definition.consul_checks if each.on_update != OnUpdate.IGNORE}
+    return not all(any(fnmatchcase(name, pattern) for name in listed) for pattern in defined - listed)
+
+
+def _look(target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant) -> Look:
     """Return what the list says about an allocation whose services are registered with this Consul ``agent``."""
     if not listed.by_allocation:
         return _NOTHING_VISIBLE
     if agent is None:
-        return NOTHING_TO_SEE if target.is_new(now) else _NOT_LISTED
+        return Absence(_NOT_LISTED)
     if agent in listed.agents_in_maintenance:
-        return NOTHING_TO_SEE
+        return Sighting()
     if agent not in listed.live_agents:
         return _dead_agent(agent)
     in_maintenance = {check.service_id for check in checks if check.is_maintenance}
@@ -173,7 +182,8 @@ def _dead_agent(agent: str) -> Failure:
 
 def _failed_run(check: _Check, target: Target, now: Instant) -> FailedRun | None:
     """Return the failed run of a check, or None if its status is one that the job accepts."""
-    if check.status == "passing":
+    # The alias check of a Connect sidecar only repeats the checks of its service, and their maintenance.
+    if check.status == "passing" or check.type == "alias":
         return None
     is_warning = check.status == "warning"
     accepting = (OnUpdate.IGNORE, OnUpdate.IGNORE_WARNINGS) if is_warning else (OnUpdate.IGNORE,)
@@ -202,6 +212,7 @@ class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
     status: str
     service_id: str = msgspec.field(name="ServiceID", default="")
     service_name: str = ""
+    type: str = ""
 
     @property
     def is_maintenance(self) -> bool:

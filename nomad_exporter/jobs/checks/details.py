@@ -6,10 +6,12 @@ import glob
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from enum import StrEnum
 from functools import partial
+from typing import Annotated
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList
@@ -23,8 +25,8 @@ from nomad_exporter.nomad.reply import Reply
 DEFAULT_START_SECONDS = 300.0
 """Nomad's default ``healthy_deadline``."""
 
-_RESTARTS = frozenset({"Restart Signaled", "Restarting"})
-"""The events with which the restart of a task begins."""
+_STARTS = frozenset({"Restart Signaled", "Restarting", "Started"})
+"""The events of a start. A restart begins with the signal, after which the task may take long to stop."""
 
 _VARIABLE = re.compile(r"\$\{[^}]*\}")
 
@@ -65,8 +67,8 @@ class Details(Struct, frozen=True, kw_only=True, gc=False):
     """All task groups of the job, by name."""
     last_start: float
     """The Unix time at which a task last started, or began to restart."""
-    has_started: bool
-    """Whether Nomad itself has declared the start to be over, because the checks passed or took too long."""
+    is_start_judged: bool
+    """Whether Nomad has declared that start to be over, because the checks passed or took too long."""
 
 
 Version = tuple[JobKey, int]
@@ -116,7 +118,9 @@ def read_details(
         if not session.can_get_single:
             break
         details = session.get_single(_request(allocation))
-        if details and not isinstance(details, Failure):
+        if isinstance(details, Failure):
+            session.report(details)
+        elif details:
             by_id[allocation.id] = details
             samples.setdefault((allocation.job, allocation.version), allocation.id)
     return KnownDetails(by_id=by_id, samples=samples)
@@ -140,8 +144,13 @@ class _Service(Struct, gc=False, rename="pascal"):
     checks: list[_Check] | None = None
 
 
+class _Lifecycle(Struct, gc=False, rename="pascal"):
+    sidecar: bool = False
+
+
 class _Task(Struct, gc=False, rename="pascal"):
     services: list[_Service] | None = None
+    lifecycle: _Lifecycle | None = None
 
 
 class _Strategy(Struct, gc=False, rename="pascal"):
@@ -177,6 +186,7 @@ class _TaskState(Struct, gc=False, rename="pascal"):
 
 class _DeploymentStatus(Struct, gc=False, rename="pascal"):
     healthy: bool | None = None
+    timestamp: Annotated[datetime, Meta(tz=True)] | None = None
 
 
 class _Body(Struct, gc=False, rename="pascal"):
@@ -194,26 +204,27 @@ def _decode(allocation: Allocation, reply: Reply) -> Details | None:
     body = _BODY.decode(reply.body)
     groups = {shown(group.name): group for group in body.job.task_groups or ()}
     events = [event for state in (body.task_states or {}).values() for event in state.events or ()]
-    starts = [to_seconds(event.time) for event in events if event.type == "Started" or event.type in _RESTARTS]
-    has_restarted = any(event.type in _RESTARTS for event in events)
+    starts = [to_seconds(event.time) for event in events if event.type in _STARTS]
+    last_start = max(starts, default=allocation.origin.created)
     return Details(
         changed=allocation.changed,
         groups={name: _definition(group) for name, group in groups.items()},
-        last_start=max(starts, default=allocation.origin.created),
-        has_started=not has_restarted and _has_health_by_checks(body, groups.get(allocation.group, _Group())),
+        last_start=last_start,
+        is_start_judged=_is_judged_since(last_start, body.deployment_status, groups.get(allocation.group, _Group())),
     )
 
 
-def _has_health_by_checks(body: _Body, group: _Group) -> bool:
-    is_healthy = body.deployment_status.healthy if body.deployment_status else None
-    if is_healthy:
-        # With "task_states" or "manual", an allocation can be healthy long before it answers.
-        return all(strategy.health_check == "checks" for strategy in group.strategies)
-    return is_healthy is not None
+def _is_judged_since(start: float, status: _DeploymentStatus | None, group: _Group) -> bool:
+    if status is None or status.healthy is None or status.timestamp is None or status.timestamp.timestamp() < start:
+        return False
+    # With "task_states" or "manual", an allocation can be healthy long before it answers.
+    return not status.healthy or all(strategy.health_check == "checks" for strategy in group.strategies)
 
 
 def _definition(group: _Group) -> GroupDefinition:
-    services = [*(group.services or ()), *(service for task in group.tasks or () for service in task.services or ())]
+    # The services of a task that is meant to end come and go.
+    lasting_tasks = [task for task in group.tasks or () if task.lifecycle is None or task.lifecycle.sidecar]
+    services = [*(group.services or ()), *(service for task in lasting_tasks for service in task.services or ())]
     providers = set()
     consul_checks = []
     for service in services:

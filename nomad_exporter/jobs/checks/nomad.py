@@ -15,8 +15,9 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.options import CheckOptions
-from nomad_exporter.jobs.checks.results import NOTHING_TO_SEE, FailedRun, Results, Sighting, Target
+from nomad_exporter.jobs.checks.results import Absence, FailedRun, Look, Results, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, escape, shown
+from nomad_exporter.jobs.read.session import has_time_for_single
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Request, Session
@@ -31,10 +32,7 @@ CLIENT_SECONDS = 2.0
 """The timeout of one request. A server waits 18 seconds for a frozen client."""
 
 CHANGE_SECONDS = 60.0
-"""For how long a change of an allocation, or a timeout of its client, affects the order."""
-
-_RESERVED_SHARE = 0.25
-"""The share of the timeout in which no request begins, so that the end of a read is not blamed on a client."""
+"""For how long a job is urgent after a change of one of its allocations."""
 
 _CLIENT_REMEDY = (
     "Check that the client runs, and that it is connected to the servers (nomad node status). The servers forward "
@@ -51,53 +49,73 @@ _NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that h
 
 def ask_clients(
     session: Session, targets: Collection[Target], results: Results, options: CheckOptions
-) -> dict[str, Sighting | Failure]:
+) -> dict[str, Look]:
     """Return what the clients say about the allocations whose turn it is, by the ID of the allocation.
 
-    After a failure, the client is not asked again in this read, and its other allocations get the same failure.
+    After a timeout, the client is not asked again in this read, and all its allocations get that failure.
     """
     session.request_timeout = CLIENT_SECONDS
-    sightings: dict[str, Sighting | Failure] = {}
-    failed_clients: dict[str, Failure] = {}
-    for target in choose_targets(targets, results, options, session.began):
+    looks: dict[str, Look] = {}
+    timeouts: dict[str, Failure] = {}
+    for target in _choose_targets(targets, results, options, session.began):
         origin = target.allocation.origin
-        if origin.node_id in failed_clients:
-            sightings[origin.allocation_id] = failed_clients[origin.node_id]
+        if origin.node_id in timeouts:
             continue
-        if session.seconds_left <= session.timeout * _RESERVED_SHARE:
+        # A request with too little time would blame the end of the read on a client.
+        if not has_time_for_single(session):
             break
-        outcome = session.get(_request(target), with_jobs_token=options.may_pass_on_jobs_token)
-        if isinstance(outcome, Failure):
-            outcome = _blame_client(outcome, origin.node_name)
-            failed_clients[origin.node_id] = outcome
-        if outcome is None:
-            outcome = NOTHING_TO_SEE if target.is_new(session.began) else _blame_client(_NO_RESULTS, origin.node_name)
-        sightings[origin.allocation_id] = outcome
-    return sightings
+        look = _ask(session, target, options)
+        looks[origin.allocation_id] = look
+        if isinstance(look, Failure) and look.reason is FailureReason.TIMEOUT:
+            timeouts[origin.node_id] = look
+    origins = (target.allocation.origin for target in targets)
+    skipped = {origin.allocation_id: timeouts[origin.node_id] for origin in origins if origin.node_id in timeouts}
+    return looks | skipped
 
 
-def choose_targets(targets: Collection[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
+def _ask(session: Session, target: Target, options: CheckOptions) -> Look:
+    client = target.allocation.origin.node_name
+    outcome = session.get(_request(target), with_jobs_token=options.may_pass_on_jobs_token)
+    if outcome is None:
+        return Absence(_blame_client(_NO_RESULTS, client))
+    return _blame_client(outcome, client) if isinstance(outcome, Failure) else outcome
+
+
+def _choose_targets(targets: Collection[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
     """Return the allocations to ask about in one read, in the order in which to ask.
 
     The jobs with a failing check come first, then those that have changed or are critical, and then the allocations
-    that were not asked about for the longest time.
+    that were not asked about for the longest time. A client that has timed out is asked about only one allocation.
     """
 
     def waiting_time(target: Target) -> float:
         result = results.get(target.allocation.id)
         return now.since(result.asked) if result else math.inf
 
-    in_turn = sorted(targets, key=waiting_time, reverse=True)
+    by_waiting_time = sorted(targets, key=waiting_time, reverse=True)
+    silent = _find_silent_clients(by_waiting_time, results)
+    in_turn = [target for target in by_waiting_time if target.allocation.origin.node_id not in silent]
     urgent = _find_urgent(in_turn, results, options, now)
     chosen = {target.allocation.id: target for target in urgent[:MAX_URGENT]}
     urgent_ids = {target.allocation.id for target in urgent}
     for target in in_turn:
-        if len(chosen) >= MAX_REQUESTS:
-            break
         if target.allocation.id in urgent_ids or waiting_time(target) >= options.refresh_seconds:
             chosen.setdefault(target.allocation.id, target)
-    # A few frozen clients would use up the time of the read, so the others are asked before them.
-    return sorted(chosen.values(), key=lambda target: _has_just_timed_out(target, results, now))
+    # A few frozen clients would use up the time of the read, so only one of them is asked before the others.
+    retries = list(silent.values())
+    return [*retries[:1], *chosen.values(), *retries[1:]][:MAX_REQUESTS]
+
+
+def _find_silent_clients(by_waiting_time: Sequence[Target], results: Results) -> dict[str, Target]:
+    """Return an allocation of each client whose newest request has timed out, by the client's ID, in the same order."""
+    asked = [target for target in by_waiting_time if target.allocation.id in results]
+    newest = {target.allocation.origin.node_id: target for target in asked}
+    failures = {node_id: results[target.allocation.id].failure for node_id, target in newest.items()}
+    return {
+        node_id: newest[node_id]
+        for node_id, failure in failures.items()
+        if failure and failure.reason is FailureReason.TIMEOUT
+    }
 
 
 def _find_urgent(targets: Sequence[Target], results: Results, options: CheckOptions, now: Instant) -> list[Target]:
@@ -118,13 +136,6 @@ def _find_urgent(targets: Sequence[Target], results: Results, options: CheckOpti
     return sorted(urgent, key=lambda target: target.allocation.job not in failing_jobs)
 
 
-def _has_just_timed_out(target: Target, results: Results, now: Instant) -> bool:
-    result = results.get(target.allocation.id)
-    if result is None or result.failure is None:
-        return False
-    return result.failure.reason is FailureReason.TIMEOUT and now.since(result.asked) < CHANGE_SECONDS
-
-
 def _blame_client(failure: Failure, client: str) -> Failure:
     if failure.reason is FailureReason.UNAUTHORIZED:
         return replace(failure.at(f"client {client}"), remedy=_DENIAL_REMEDY)
@@ -136,7 +147,7 @@ def _blame_client(failure: Failure, client: str) -> Failure:
 def _request(target: Target) -> Request[Sighting | None]:
     allocation = target.allocation
     path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
-    return Request(path, _decode, statuses=(200, 404))
+    return Request(path, _decode)
 
 
 class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
@@ -152,10 +163,6 @@ _BODY = Decoder(dict[Name, _Check] | None)
 
 def _decode(reply: Reply) -> Sighting | None:
     """Return the sighting, or None if the client has no results."""
-    if reply.status == 404 and reply.body.startswith(b"Unknown allocation"):
-        return NOTHING_TO_SEE
-    if reply.status == 404:
-        raise ValueError("not found")
     # Nomad gives the mode "readiness" to a check with on_update = "ignore".
     checks = {id_: check for id_, check in (_BODY.decode(reply.body) or {}).items() if check.mode != "readiness"}
     if not checks:

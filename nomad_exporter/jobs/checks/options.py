@@ -21,7 +21,7 @@ class CheckOptions:
     jobs: JobOptions = field(default_factory=JobOptions)
     wants_nomad: bool | None = None
     """The value of ``--poll.nomad-checks``. None if the user has not decided."""
-    has_acls: bool = True
+    may_have_acls: bool = True
     """False only if the agent has said that ACLs are off."""
     consul: Send | None = None
     """Sends a request to Consul. None if Consul is not configured."""
@@ -40,14 +40,14 @@ class CheckOptions:
         omissions = {}
         if self.wants_nomad is False:
             omissions[Provider.NOMAD] = Omission.SWITCHED_OFF
-        elif self.wants_nomad is None and self.has_acls:
+        elif self.wants_nomad is None and self.may_have_acls:
             omissions[Provider.NOMAD] = Omission.ACLS
         if self.consul is None:
             omissions[Provider.CONSUL] = Omission.NO_CONSUL
         return omissions
 
 
-def has_acls(agent: Snapshot) -> bool:
-    """Return whether the cluster of an agent has ACLs, or may have them."""
+def may_have_acls(agent: Snapshot) -> bool:
+    """Return whether the cluster of an agent has ACLs, or has not said whether it has."""
     answer = agent[SELF].answer
     return answer is None or answer.acl_enabled is not False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -25,9 +25,9 @@ class Target(NamedTuple):
         """Return whether a task of the allocation may still be starting."""
         return now.wall - self.allocation.changed < self.definition.start_seconds
 
-    def is_new(self, now: Instant) -> bool:
-        """Return whether it is normal that the provider does not know the allocation's checks yet."""
-        return not self.allocation.has_health and self.has_changed_lately(now)
+    def awaits_health(self, now: Instant) -> bool:
+        """Return whether the allocation may be starting, and Nomad has not judged it as healthy or unhealthy."""
+        return self.allocation.is_healthy is None and self.has_changed_lately(now)
 
 
 class FailedRun(Struct, frozen=True, kw_only=True, gc=False):
@@ -51,8 +51,14 @@ class Sighting(Struct, frozen=True, gc=False):
     """If all checks pass, a Unix time before which none of their newest runs took place."""
 
 
-NOTHING_TO_SEE = Sighting()
-"""The checks are pending or in maintenance, or the allocation is new or gone."""
+class Absence(Struct, frozen=True, gc=False):
+    """The provider answers, but lacks checks of the allocation. That is normal only right after a start."""
+
+    failure: Failure
+
+
+Look = Sighting | Absence | Failure
+"""The outcome of an attempt to see the checks of an allocation."""
 
 
 class Streak(Struct, frozen=True, kw_only=True, gc=False):
@@ -97,61 +103,62 @@ Results = Mapping[str, Result]
 """The results of one provider, by the ID of the allocation."""
 
 
-def next_result(
-    target: Target, sighting: Sighting | Failure, previous: Result | None, details: KnownDetails, now: Instant
-) -> Result:
+class _Start(Enum):
+    UNDER_WAY = auto()
+    OVER = auto()
+    UNKNOWN = auto()
+
+
+def next_result(target: Target, look: Look, previous: Result | None, details: KnownDetails, now: Instant) -> Result:
     """Return the result of an allocation after an attempt to see its checks."""
-    if isinstance(sighting, Failure):
-        return replace(previous or Result(asked=now), asked=now, failure=sighting)
-    if sighting.passed_at is not None:
-        return Result(asked=now, answered=now, standing=Standing.PASSING, passed_at=sighting.passed_at)
     before = previous or Result(asked=now)
-    earlier = {streak.first.check_id: streak for streak in before.streaks}
-    streaks = tuple(_next_streak(earlier.get(run.check_id), run, now) for run in sighting.failed)
-    standing = _standing(target, streaks, before, details, now)
+    if isinstance(look, Absence):
+        is_normal = target.awaits_health(now) and before.standing is not Standing.FAILING
+        look = Sighting() if is_normal else look.failure
+    if isinstance(look, Failure):
+        return replace(before, asked=now, failure=look)
+    if look.passed_at is not None:
+        return Result(asked=now, answered=now, standing=Standing.PASSING, passed_at=look.passed_at)
+    streaks = _next_streaks(before, look.failed, now)
+    standing = _standing(streaks, before, _find_start(target, before, details, now))
     return Result(asked=now, answered=now, standing=standing, streaks=streaks, passed_at=before.passed_at)
 
 
-def _next_streak(earlier: Streak | None, run: FailedRun, now: Instant) -> Streak:
-    if earlier is None:
-        return Streak(first=run, newest=run, began=now)
-    return replace(earlier, newest=run)
+def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[Streak, ...]:
+    # A check may have passed while it could not be seen, so only a fault outlasts such a gap.
+    is_continued = before.failure is None or before.standing is Standing.FAILING
+    earlier = {streak.first.check_id: streak for streak in before.streaks} if is_continued else {}
+    streaks = []
+    for run in failed:
+        streak = earlier.get(run.check_id)
+        streaks.append(replace(streak, newest=run) if streak else Streak(first=run, newest=run, began=now))
+    return tuple(streaks)
 
 
-def _standing(
-    target: Target, streaks: tuple[Streak, ...], before: Result, details: KnownDetails, now: Instant
-) -> Standing:
+def _standing(streaks: tuple[Streak, ...], before: Result, start: _Start) -> Standing:
     """Return the standing of an allocation whose checks do not all pass."""
-    if not streaks:
-        return Standing.EXCUSED
     is_repeated = any(streak.is_repeated for streak in streaks)
-    if is_repeated and before.standing is Standing.FAILING:
-        return Standing.FAILING  # A restart does not end a fault, until the checks pass.
-    is_starting = _is_starting(target, before, details, now)
-    if is_starting:
-        return Standing.EXCUSED
-    if is_repeated and is_starting is False:
+    # A restart does not end a fault, until the checks pass.
+    if is_repeated and (start is _Start.OVER or before.standing is Standing.FAILING):
         return Standing.FAILING
+    if not streaks or start is _Start.UNDER_WAY:
+        return Standing.EXCUSED
     return Standing.FAILED_ONCE if before.passed_at else Standing.UNDECIDED
 
 
 def needs_details(target: Target, result: Result, now: Instant) -> bool:
     """Return whether only the details of an allocation can show if its failing checks are part of a start."""
     is_open = bool(result.streaks) and result.standing is not Standing.FAILING
-    return is_open and _may_be_starting(target, result, now)
+    return is_open and target.has_changed_lately(now)
 
 
-def _may_be_starting(target: Target, result: Result, now: Instant) -> bool:
-    return target.has_changed_lately(now) and result.passed_at <= target.allocation.changed
-
-
-def _is_starting(target: Target, before: Result, known: KnownDetails, now: Instant) -> bool | None:
-    """Return whether an allocation is still starting, or None if that is not known yet."""
-    if not _may_be_starting(target, before, now):
-        return False
+def _find_start(target: Target, before: Result, known: KnownDetails, now: Instant) -> _Start:
+    """Return whether the last start of an allocation is over. It is when the checks have passed, or had time to."""
+    if not target.has_changed_lately(now):
+        return _Start.OVER
     details = known.current(target.allocation)
     if details is None:
-        return True if target.is_new(now) else None
-    if details.has_started or before.passed_at > details.last_start:
-        return False
-    return now.wall - details.last_start < target.definition.start_seconds
+        return _Start.UNDER_WAY if target.awaits_health(now) else _Start.UNKNOWN
+    has_passed = before.passed_at > details.last_start
+    is_overdue = now.wall - details.last_start >= target.definition.start_seconds
+    return _Start.OVER if has_passed or is_overdue or details.is_start_judged else _Start.UNDER_WAY

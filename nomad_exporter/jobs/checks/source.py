@@ -16,7 +16,7 @@ from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_
 from nomad_exporter.jobs.checks.details import KnownDetails, read_details
 from nomad_exporter.jobs.checks.nomad import ask_clients
 from nomad_exporter.jobs.checks.options import CheckOptions
-from nomad_exporter.jobs.checks.results import Result, Results, Sighting, Target, needs_details, next_result
+from nomad_exporter.jobs.checks.results import Look, Result, Results, Standing, Target, needs_details, next_result
 from nomad_exporter.jobs.read.check_results import Omission, Provider
 from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.jobs.read.source import is_too_old
@@ -25,6 +25,9 @@ from nomad_exporter.nomad.session import Session
 
 USAGE_SECONDS = 60.0
 """How often the servers are asked whether any job has checks of a provider that is not monitored."""
+
+RETURN_SECONDS = 300.0
+"""For how long the fault of an allocation is kept while the allocation does not run, as during a restart."""
 
 _CONSUL_SHARE = 0.4
 """The largest share of a read's timeout that Consul may take, so that a frozen Consul leaves time for the clients."""
@@ -79,15 +82,15 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         allocations=allocations,
         details=details,
         failure=servers.failure,
-        is_token_passed_on=Provider.NOMAD in providers and options.has_acls and options.may_pass_on_jobs_token,
+        is_token_passed_on=Provider.NOMAD in providers and options.may_have_acls and options.may_pass_on_jobs_token,
     )
     if options.consul:
         timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
         targets = find_targets(checks, Provider.NOMAD)
-        sightings = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
-        checks = _with_sightings(checks, Provider.NOMAD, targets, sightings, before)
+        looks = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
+        checks = _with_looks(checks, Provider.NOMAD, targets, looks, before)
     return checks
 
 
@@ -127,27 +130,28 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
     targets = find_targets(checks, Provider.CONSUL)
     if not targets:
-        return replace(_with_sightings(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
-    sightings, memory = ask_consul(session, targets, before.consul)
+        return replace(_with_looks(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
+    looks, memory = ask_consul(session, targets, before.consul)
     checks = replace(checks, consul=memory)
     is_whole_region = not (options.jobs.only_id or options.jobs.only_namespace)
-    if is_whole_region and memory.is_other_consul and not all(target.is_new(checks.began) for target in targets):
+    if is_whole_region and memory.is_other_consul and not all(target.awaits_health(checks.began) for target in targets):
         return replace(checks, omissions={**checks.omissions, Provider.CONSUL: Omission.OTHER_CONSUL})
-    return _with_sightings(checks, Provider.CONSUL, targets, sightings, before)
+    return _with_looks(checks, Provider.CONSUL, targets, looks, before)
 
 
-def _with_sightings(
-    checks: Checks,
-    provider: Provider,
-    targets: list[Target],
-    sightings: Mapping[str, Sighting | Failure],
-    before: Checks,
+def _with_looks(
+    checks: Checks, provider: Provider, targets: list[Target], looks: Mapping[str, Look], before: Checks
 ) -> Checks:
-    """Return ``checks`` with the results of a provider. An allocation without a new sighting keeps its result."""
+    """Return ``checks`` with the results of a provider. An allocation that was not looked at keeps its result."""
     earlier = before.results.get(provider, {})
-    results: dict[str, Result] = {id_: result for id_, result in earlier.items() if id_ in checks.allocations.by_id}
+    running = checks.allocations.by_id
+    results = {id_: each for id_, each in earlier.items() if id_ in running or _may_return(each, checks.began)}
     for target in targets:
         id_ = target.allocation.id
-        if id_ in sightings:
-            results[id_] = next_result(target, sightings[id_], earlier.get(id_), checks.details, checks.began)
+        if id_ in looks:
+            results[id_] = next_result(target, looks[id_], earlier.get(id_), checks.details, checks.began)
     return replace(checks, results={**checks.results, provider: results})
+
+
+def _may_return(result: Result, now: Instant) -> bool:
+    return result.standing is Standing.FAILING and now.since(result.asked) < RETURN_SECONDS

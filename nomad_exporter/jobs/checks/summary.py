@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -54,22 +54,25 @@ class _Seen(NamedTuple):
         return self.result is not None and self.result.standing in standings
 
 
+class _Fault(NamedTuple):
+    """A check that keeps failing in an allocation."""
+
+    allocation: Allocation
+    provider: Provider
+    streak: Streak
+    seconds: float
+    """For how long the check was seen failing."""
+
+    @property
+    def is_warning(self) -> bool:
+        return self.streak.newest.is_warning
+
+
 class _Member(NamedTuple):
     """An allocation of a task group, with what each of its monitored providers has shown."""
 
-    allocation: Allocation
     seen: Sequence[_Seen]
-
-    @property
-    def faults(self) -> list[tuple[Provider, Streak, Instant]]:
-        """The checks that keep failing, each with the instant of its newest sighting."""
-        return [
-            (each.provider, streak, each.result.answered)
-            for each in self.seen
-            if each.provider and each.result and each.result.answered and each.result.standing is Standing.FAILING
-            for streak in each.result.streaks
-            if streak.is_repeated
-        ]
+    faults: Sequence[_Fault]
 
 
 def sum_checks(checks: Checks) -> SummedChecks:
@@ -79,7 +82,7 @@ def sum_checks(checks: Checks) -> SummedChecks:
     known = []
     for allocation in checks.allocations.by_id.values():
         seen = _look_up(allocation, checks)
-        members[allocation.job][allocation.group].append(_Member(allocation, seen))
+        members[allocation.job][allocation.group].append(_Member(seen, list(_find_faults(allocation, seen))))
         providers.update(each.provider for each in seen if each.provider)
         known += [each.result.answered for each in seen if each.result and not each.is_unknown]
     by_job = {key: _sum_job(groups) for key, groups in members.items()}
@@ -126,6 +129,14 @@ def _judge_age(provider: Provider, result: Result | None, now: Instant) -> _Seen
     return _Seen(provider, result, failure is not None or result.standing is Standing.UNDECIDED, failure)
 
 
+def _find_faults(allocation: Allocation, seen: Sequence[_Seen]) -> Iterator[_Fault]:
+    for provider, result, *_ in seen:
+        if provider and result and result.answered and result.standing is Standing.FAILING:
+            for streak in result.streaks:
+                if streak.is_repeated:
+                    yield _Fault(allocation, provider, streak, result.answered.since(streak.began))
+
+
 def _sum_job(groups: dict[str, list[_Member]]) -> JobChecks:
     checked = {name: members for name, members in sorted(groups.items()) if any(member.seen for member in members)}
     failures = (each.failure for members in checked.values() for member in members for each in member.seen)
@@ -138,25 +149,24 @@ def _sum_group(name: str, members: Sequence[_Member]) -> GroupChecks:
     unknown = sum(any(each.is_unknown for each in member.seen) for member in members)
     passing = sum(map(_is_passing, members))
     group = GroupChecks(name=name, allocations=len(members), passing=passing, unknown=unknown)
-    failing = [member for member in members if passing < len(members) and member.faults]
+    failing = [member.faults for member in members if member.faults]
     if not failing:
         return group
-    faults = [(member.allocation, *fault) for member in failing for fault in member.faults]
-    allocation, provider, oldest, _ = min(
-        faults, key=lambda fault: (fault[2].newest.is_warning, fault[2].began.monotonic)
-    )
-    is_lasting = any(seen_at.since(streak.began) >= LASTING_SECONDS for _, _, streak, seen_at in faults)
+    faults = [fault for of_allocation in failing for fault in of_allocation]
+    oldest = min(faults, key=lambda fault: (fault.is_warning, fault.streak.began.monotonic))
+    is_lasting = any(fault.seconds >= LASTING_SECONDS for fault in faults)
     return structs.replace(
         group,
         failing=len(failing),
-        warning=sum(all(streak.newest.is_warning for _, streak, _ in member.faults) for member in failing),
+        warning=sum(all(fault.is_warning for fault in of_allocation) for of_allocation in failing),
         oldest_failure=FailingCheck(
-            provider=provider,
-            service=oldest.newest.service,
-            name=oldest.newest.name,
-            origin=allocation.origin,
-            began=oldest.began.wall,
+            provider=oldest.provider,
+            service=oldest.streak.newest.service,
+            name=oldest.streak.newest.name,
+            origin=oldest.allocation.origin,
+            began=oldest.streak.began.wall,
         ),
+        was_healthy=any(fault.allocation.is_healthy for fault in faults),
         is_confirmed=is_lasting and not _may_soon_be_down(members),
     )
 

@@ -101,13 +101,15 @@ def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
         # While the job was unread, it may have been in its new condition already.
         was_unread = old.verdict.condition is Condition.UNKNOWN
         had_unknown_checks = new.verdict.state is JobState.CHECKS_FAILING and old.checks.unknown > 0
-        return replace(new, is_since_first_read=was_unread or had_unknown_checks)
+        was_down = old.verdict.condition is Condition.DOWN
+        return replace(new, is_since_first_read=was_unread or had_unknown_checks, was_down=was_down)
     if new.verdict.state is old.verdict.state:
         new = replace(new, state_since=old.state_since, first_failure=min(old.first_failure, new.first_failure))
     return replace(
         new,
         since=old.since,
         is_since_first_read=old.is_since_first_read,
+        was_down=old.was_down,
         has_stayed_down=has_stayed_down(old, new.verdict.condition, now=new.since),
     )
 

@@ -54,15 +54,27 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
     if not checks.groups or verdict.state in IDLE_STATES:
         return verdict
     unknown = _mention_unknown(checks)
-    fault = min(_find_faults(job, checks), key=lambda fault: fault.condition.rank, default=None)
+    fault = min(_find_faults(job, checks), key=_how_bad, default=None)
     if fault is None:
         passing = _mention_passing(checks) if verdict.ok else ""
         return replace(verdict, explanation=join_fragments(verdict.explanation, unknown or passing))
 
     explanation = join_fragments(verdict.explanation, unknown, _describe_fault(job, fault))
-    if fault.condition.rank < verdict.condition.rank:
+    # Allocations that never became healthy are the business of their deployment, which fails or is rolled back.
+    is_of_deployment = job.deployment and not fault.checks.was_healthy and fault.condition is Condition.DEGRADED
+    if fault.condition.rank < verdict.condition.rank and not is_of_deployment:
         verdict = _worsened(verdict, job, fault)
-    return replace(verdict, explanation=explanation, failing_check=_name_check(fault.oldest))
+    return replace(
+        verdict,
+        explanation=explanation,
+        failing_check=_name_check(fault.oldest),
+        is_proven_by_checks=fault.checks.is_confirmed and fault.condition is verdict.condition and not is_of_deployment,
+    )
+
+
+def _how_bad(fault: _Fault) -> tuple[int, bool, bool]:
+    """Return the key that sorts the fault that matters most to the front."""
+    return fault.condition.rank, not fault.checks.was_healthy, not fault.checks.is_confirmed
 
 
 def _find_faults(job: Job, checks: JobChecks) -> list[_Fault]:

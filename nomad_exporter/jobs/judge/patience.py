@@ -60,7 +60,9 @@ def is_confirmed(judged: JudgedJob, read_at: float, now: float, *, is_autoscaled
     verdict = judged.verdict
     if judged.has_stayed_down:
         return True
-    if verdict.failing_check and any(group.is_confirmed for group in judged.checks.groups):
+    # The allocations of a job that was down recover one by one, which must not raise a second alert.
+    is_recovering = judged.was_down and read_at - judged.since < REPAIR
+    if verdict.is_proven_by_checks and not is_recovering:
         return True
     if verdict.state is JobState.CRASH_LOOPING and judged.job.kind in LASTING_KINDS:
         return _is_lasting_loop(judged, read_at, now)

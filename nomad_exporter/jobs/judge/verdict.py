@@ -35,6 +35,8 @@ class JobVerdict:
     """Why that is so, as a fragment: ``Nomad has given up``. Empty if there is nothing to add."""
     failing_check: str = ""
     """The names of a failing check and of its service, as a fragment. They must not become part of a label."""
+    is_proven_by_checks: bool = False
+    """Whether service checks alone have shown the ``condition``, and for long enough to notify somebody."""
     trouble: Trouble | None = None
     """The cause of a broken job, with the task that it concerns. None if the job is not broken."""
     next_step: JobRemedy | None = None
@@ -95,6 +97,8 @@ class JudgedJob:
     """The Unix timestamp of the first read that showed the job in its present state and condition."""
     first_failure: float = 0.0
     """The earliest known beginning of the trouble behind the present state. Nomad soon forgets a task's failures."""
+    was_down: bool = False
+    """Whether the job was down just before it got its present condition."""
     has_stayed_down: bool = False
     """Whether the job runs nowhere, and has been down for long enough that a start does not end the outage."""
 

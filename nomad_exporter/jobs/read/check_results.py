@@ -53,6 +53,8 @@ class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
     """The ``failing`` allocations that have only Consul's status ``warning``, with which they still get requests."""
     unknown: int = 0
     oldest_failure: FailingCheck | None = None
+    was_healthy: bool = True
+    """Whether Nomad has ever judged one of the ``failing`` allocations as healthy."""
     is_confirmed: bool = False
     """Whether a check has failed for long enough to notify somebody."""
 

@@ -88,7 +88,7 @@ class JobSession:
         """Whether this read may send another request about a single job or namespace."""
         if self._is_interrupted or self._single_requests >= MAX_SINGLE_REQUESTS:
             return False
-        return self._session.seconds_left > self._session.timeout * _RESERVED_SHARE
+        return has_time_for_single(self._session)
 
     def get_single(self, request: JobRequest[T]) -> T | Failure:
         """Send a request about a single job or namespace. Report any failure except a denial."""
@@ -108,6 +108,11 @@ class JobSession:
     def _get(self, request: JobRequest[T], *, with_jobs_token: bool) -> T | Failure:
         complete = replace(request, path=request.path + self._stale, decode=partial(_decode_current, request.decode))
         return self._session.get(complete, with_jobs_token=with_jobs_token)
+
+
+def has_time_for_single(session: Session) -> bool:
+    """Return whether a session has enough time left to begin one of many requests about single things."""
+    return session.seconds_left > session.timeout * _RESERVED_SHARE
 
 
 def is_denied(outcome: object) -> bool:

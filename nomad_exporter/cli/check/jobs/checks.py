@@ -9,7 +9,7 @@ from nomad_exporter.agents.poller import Wire
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.cli.check.jobs.reads import MIN_READ_SECONDS, READ_SECONDS, JobsRead
 from nomad_exporter.config.checks import ChecksConfig
-from nomad_exporter.jobs.checks.options import CheckOptions, has_acls
+from nomad_exporter.jobs.checks.options import CheckOptions, may_have_acls
 from nomad_exporter.jobs.checks.source import Checks, read_checks
 from nomad_exporter.jobs.checks.summary import sum_checks
 from nomad_exporter.jobs.read.check_results import JobChecks, RegionChecks
@@ -53,7 +53,7 @@ class CheckReader:
         options = CheckOptions(
             jobs=read.options,
             wants_nomad=self.config.nomad,
-            has_acls=has_acls(read.agent),
+            may_have_acls=may_have_acls(read.agent),
             consul=self.connect(self.config.consul).get if self.config.consul else None,
         )
         before = None

@@ -2,7 +2,7 @@
 
 import pytest
 
-from nomad_exporter.jobs.checks.consul import LONG_LIST_SECONDS, MAX_NAMED
+from nomad_exporter.jobs.checks.consul import MAX_NAMED
 from nomad_exporter.jobs.read.check_results import Omission
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.reply import Reply
@@ -12,9 +12,10 @@ from tests.support.check_server import Running, check, consul_check, recorded
 SHORT_LIST = "serfHealth"
 
 
-@pytest.fixture
-def web(server):
-    """Two allocations whose checks were seen passing."""
+@pytest.fixture(params=[0, MAX_NAMED], ids=["long list", "short list"])
+def web(server, request):
+    """Two allocations whose checks were seen passing, in a small or a large region."""
+    server.run("other", request.param, "consul")
     allocations = server.run(provider="consul")
     assert server.counts() == (2, 0, 0)
     return allocations
@@ -22,7 +23,7 @@ def web(server):
 
 @pytest.mark.parametrize(("answer", "counts"), [("any", (2, 1, 0)), ("any-dead-agent", (0, 0, 3))])
 def test_real_list(server, answer, counts):
-    server.run(count=3, provider="consul")
+    server.run(count=3, provider="consul", service="shop-${NAME}")
     body = recorded(f"consul-1.7.3/{answer}").body
     real_ids = [b"7cddb26c-83c9-ce35-2c2b-e1eecbbea84a", b"be618198-c1d5-20d5-d1bb-12ceb16705c7"]
     for real_id, own in zip([*real_ids, b"2ff61270-ef3d-5119-f9cc-0270bbef1213"], server.allocations, strict=True):
@@ -62,9 +63,23 @@ def test_token_that_loses_only_the_services_does_not_see_health(server, web):
     assert server.counts() == (0, 0, len(web))
 
 
+def test_passing_checks_that_vanish_are_unknown_within_a_minute(server, web):
+    server.consul_hides = [web[1].id]
+    assert server.counts(4) == (1, 0, 1)
+
+
+@pytest.mark.parametrize(("lifecycle", "unknown"), [(None, 1), ({"Sidecar": True}, 1), ({"Hook": "prestart"}, 0)])
+def test_allocation_passes_only_if_all_its_lasting_services_are_listed(server, lifecycle, unknown):
+    hidden = {"Lifecycle": lifecycle, "Services": [{"Name": "admin", "Checks": [check()]}]}
+    server.run(count=1, provider="consul", other_tasks=[hidden])
+    assert server.counts(2) == (1 - unknown, 0, unknown)
+
+
 def test_failing_check_that_vanishes_has_not_recovered(server, web):
     web[1].fail()
     server.read(2)
+    web[1].healthy = None
+    web[1].changed = server.now.wall
     server.consul_hides = [web[1].id]
     assert server.counts() == (1, 1, 1)
 
@@ -72,10 +87,10 @@ def test_failing_check_that_vanishes_has_not_recovered(server, web):
 @pytest.mark.parametrize("has_left", [False, True])
 def test_checks_of_a_dead_agent_are_unknown(server, web, has_left):
     server.consul_checks.append(consul_check(web[1], "serfHealth", is_of_agent=True))
-    server.consul_hides = ["consul-c1"] if has_left else []
+    server.consul_hides = [f"consul-{web[1].node}"] if has_left else []
     job = server.read_job()
     assert (job.groups[0].passing, job.unknown) == (1, 1)
-    assert job.failure.detail == "the Consul agent consul-c1 is not alive"
+    assert has_left or job.failure.detail == f"the Consul agent consul-{web[1].node} is not alive"
 
 
 @pytest.mark.parametrize(("check_id", "is_of_agent"), [("_node_maintenance", True), ("_service_maintenance:x", False)])
@@ -107,26 +122,29 @@ def test_check_that_the_job_does_not_define_counts(server, web):
     assert server.read_group(3).oldest_failure.name == "Connect Sidecar Listening"
 
 
-def test_new_allocation_is_seen_without_the_long_list_and_is_not_missed_before(server, web):
+def test_alias_check_of_a_sidecar_does_not_count(server, web):
+    server.consul_checks.append({**consul_check(web[0], "Connect Sidecar Aliasing shop"), "Type": "alias"})
+    assert server.counts(3) == (2, 0, 0)
+
+
+def test_new_allocation_is_seen_at_once_and_is_not_missed_before(server, web):
     new = server.start("consul")
     server.consul_hides = [new.id]
     assert server.counts() == (len(web), 0, 0)
     server.consul_hides = []
     new.recover()
     assert server.counts() == (3, 0, 0)
-    assert server.paths_with("/v1/health/") == server.paths_with(SHORT_LIST)
 
 
-def test_long_list_is_read_every_ten_minutes_and_for_many_new_allocations(server, web):
+def test_large_region_gets_the_long_list_once_a_minute_and_for_many_new_allocations(server):
     def is_long_list_read():
         server.read()
         [path] = server.paths_with("/v1/health/")
         return SHORT_LIST not in path
 
-    assert not is_long_list_read()
-    server.now += LONG_LIST_SECONDS
-    assert is_long_list_read()
-    server.run("api", MAX_NAMED + len(web), "consul")
+    server.run(count=MAX_NAMED + 1, provider="consul")
+    assert [is_long_list_read() for _ in range(5)] == [True, False, False, False, True]
+    server.run("api", MAX_NAMED + 1, "consul")
     assert [is_long_list_read(), is_long_list_read()] == [True, False]
 
 

@@ -15,7 +15,6 @@ from tests.support.check_server import INTERVAL, recorded
     [
         ("nomad-2.0.5/passing", set(), True),
         ("nomad-2.0.5/pending", set(), False),
-        ("nomad-2.0.5/unknown-allocation", set(), False),
         ("nomad-2.0.5/failing", {("web", "alive")}, False),
         ("nomad-1.4.14/timeout", {("web", "alive"), ("web", "port")}, False),
     ],
@@ -34,6 +33,7 @@ def test_real_answer(server, answer, failed, is_passing):
     ("reply", "detail"),
     [
         (recorded("nomad-2.0.5/client-dead"), "HTTP 404"),
+        (recorded("nomad-2.0.5/unknown-allocation"), "HTTP 404"),
         (recorded("nomad-2.0.5/client-frozen"), "HTTP 500"),
         (recorded("nomad-2.0.5/forbidden"), "HTTP 403: token rejected, or without permission"),
         (recorded("nomad-2.0.5/none"), "no results for an allocation that has checks"),
@@ -54,7 +54,7 @@ def test_unknown_status_does_not_pass(server):
     assert server.counts(3)[0] == 0
 
 
-def test_frozen_client_is_asked_once_and_last_and_ends_no_fault(server):
+def test_frozen_client_is_asked_once_and_ends_no_fault(server):
     failing, *_ = server.run(count=3, node="cold")
     server.run("api")
     failing.fail()
@@ -64,17 +64,33 @@ def test_frozen_client_is_asked_once_and_last_and_ends_no_fault(server):
     assert server.counts() == (0, 1, 3)
     assert server.now.since(before) == INTERVAL + CLIENT_SECONDS
     assert server.counts(job="api", refresh_seconds=0.0) == (2, 0, 0)
-    assert [each.job for each in server.asked()] == ["api", "api", "web"]
+    assert [each.job for each in server.asked()] == ["web", "api", "api"]
+
+    server.frozen.clear()
+    assert server.counts(2) == (2, 1, 0)
 
 
-def test_many_frozen_clients_delay_the_others_but_never_overrun_the_timeout(server):
-    server.frozen.update(each.node for each in server.run(count=10))
-    server.run("api")
+def test_many_frozen_clients_neither_starve_the_others_nor_overrun_the_timeout(server):
+    for number in range(8):
+        server.run(count=10, node=f"cold{number}")
+        server.frozen.add(f"cold{number}")
+    first, _ = server.run("api")
+    server.read(3)
+    first.fail()
     for _ in range(3):
         before = server.now
         counts = server.counts(job="api")
         assert server.now.since(before) <= INTERVAL + 10.0
-    assert counts == (2, 0, 0)
+    assert counts == (1, 1, 0)
+
+    server.frozen -= {"cold7"}
+    assert server.counts(4) == (10, 0, 70)
+
+
+def test_error_about_one_allocation_does_not_hide_the_others_of_its_client(server):
+    first, _ = server.run(node="c1")
+    server.faults[f"{first.id}/checks"] = Reply(500, b"rpc error")
+    assert server.counts() == (1, 0, 1)
 
 
 def test_passing_checks_are_asked_about_in_every_second_read_unless_their_job_is_urgent(server):
@@ -116,11 +132,11 @@ def test_result_that_has_waited_too_long_for_its_turn_is_unknown(server):
 
 
 @pytest.mark.parametrize(
-    ("wants_nomad", "has_acls", "tokens"),
+    ("wants_nomad", "may_have_acls", "tokens"),
     [(None, True, []), (False, False, []), (None, False, [False]), (True, True, [True])],
 )
-def test_jobs_token_is_passed_on_only_if_the_user_has_switched_checks_on(server, wants_nomad, has_acls, tokens):
+def test_jobs_token_is_passed_on_only_if_the_user_has_switched_checks_on(server, wants_nomad, may_have_acls, tokens):
     server.run(count=1)
-    summed = server.read(jobs=JobOptions(has_jobs_token=True), wants_nomad=wants_nomad, has_acls=has_acls)
+    summed = server.read(jobs=JobOptions(has_jobs_token=True), wants_nomad=wants_nomad, may_have_acls=may_have_acls)
     assert [with_jobs_token for path, with_jobs_token in server.requests if "/v1/client/" in path] == tokens
     assert summed.region.is_token_passed_on == (tokens == [True])

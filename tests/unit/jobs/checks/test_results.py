@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.answers import REFUSED
 from tests.support.check_server import SECOND, SECRET, check
 
 EVERY_READ = {"refresh_seconds": 0.0}
@@ -92,6 +93,7 @@ def test_start_is_over_when_the_checks_were_seen_passing(server, provider):
 def test_start_is_over_when_nomad_has_judged_it_by_its_checks(server, provider, healthy, health_check, failing):
     new = server.start(provider, update={"HealthCheck": health_check})
     new.healthy = healthy
+    new.judged = server.now.wall
     assert server.counts(3) == (0, failing, 0)
 
 
@@ -106,6 +108,25 @@ def test_restart_is_a_new_start_although_the_last_result_still_passes(server, pr
     assert server.counts(2) == (0, 1, 0)
 
 
+def test_start_after_a_reboot_is_not_covered_by_the_health_from_before(server, provider):
+    [only] = server.run(count=1, provider=provider)
+    only.changed = server.now.wall
+    only.events.append(("Started", only.changed))
+    only.fail()
+    assert server.counts(10) == (0, 0, 0)
+
+
+def test_single_failures_around_a_gap_are_no_fault(server, provider):
+    [only] = server.run(count=1, provider=provider)
+    server.read()
+    only.fail()
+    server.read(**EVERY_READ)
+    server.faults = {"/v1/client/": REFUSED, "consul": REFUSED}
+    server.read(10)
+    server.faults = {}
+    assert server.counts() == (0, 0, 0)
+
+
 def test_change_without_a_restart_excuses_nothing(server, provider):
     [only] = server.run(count=1, provider=provider, update={"HealthCheck": "task_states"})
     server.read()
@@ -118,6 +139,9 @@ def test_restart_does_not_end_a_fault(server, provider):
     [only] = server.run(count=1, provider=provider)
     only.fail()
     server.read(2)
+    only.is_listed = False  # It is pending until its task runs again.
+    assert server.read(2).region.by_job == {}
+    only.is_listed = True
     only.changed = server.now.wall
     only.events.append(("Restarting", only.changed))
     assert server.counts() == (0, 1, 0)

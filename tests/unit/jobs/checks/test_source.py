@@ -11,7 +11,7 @@ from tests.support.answers import REFUSED
 from tests.support.check_server import check
 from tests.support.job_server import DENIED
 
-NOTHING_ON = {"has_acls": True, "consul": None}
+NOTHING_ON = {"may_have_acls": True, "consul": None}
 
 
 def test_read_at_rest_asks_the_server_only_for_the_index(server):
@@ -32,19 +32,21 @@ def test_each_version_of_a_job_has_its_own_checks(server):
 def test_purged_job_does_not_lend_its_checks_to_a_new_job_of_the_same_version(server):
     [old] = server.run(count=1, checks=[check(on_update="ignore")])
     server.read()
-    old.job = ""
+    old.is_listed = False
     server.run(count=1)
     assert server.counts() == (1, 0, 0)
 
 
-def test_allocations_whose_job_cannot_be_read_are_unknown_and_keep_their_fault(server):
+@pytest.mark.parametrize("reply", [Reply(500, b"rpc error"), DENIED])
+def test_allocations_whose_job_cannot_be_read_are_unknown_and_keep_their_fault(server, reply):
     first, second = server.run()
     first.fail()
     server.read(2)
     first.version = second.version = 1
-    server.faults["/v1/allocation/"] = Reply(500, b"rpc error")
+    server.faults["/v1/allocation/"] = reply
     job = server.read_job()
-    assert (job.groups[0].failing, job.unknown, job.failure.status) == (1, 2, 500)
+    assert (job.groups[0].failing, job.unknown) == (1, 2)
+    assert job.failure.detail.startswith(f"HTTP {reply.status}")
 
 
 def test_nomad_without_any_in_filters_lists_all_running_allocations(server):

@@ -28,6 +28,7 @@ from tests.support.region_jobs import service as other_service
 from tests.support.situations import findings_of, overview_of, problems_of
 
 RUNS = service(group(2, 2))
+DEPLOYING = service(group(2, 2), deployment=deployment("running"))
 
 
 def checks(failing=0, allocations=2, *, provider="nomad", check="alive", failure=None, **counts):
@@ -63,6 +64,9 @@ VERDICTS = {
         "deployment_failed",
         "down",
     ),
+    "a deployment has placed a bad allocation": (DEPLOYING, checks(1, was_healthy=False), "deploying", "ok"),
+    "a deployment has placed only bad ones": (DEPLOYING, checks(2, was_healthy=False), "checks_failing", "down"),
+    "an old allocation fails during a deployment": (DEPLOYING, checks(1), "checks_failing", "degraded"),
     "the allocations have ended since": (service(group(0, 2, starting=2)), checks(2), "starting", "starting"),
     "the job was stopped since": (service(group(2, 2), is_stopped=True), checks(2), "stopped", "ok"),
     "the job was scaled to 0 since": (service(group(2, 0)), checks(2), "scaled_to_zero", "ok"),
@@ -109,6 +113,21 @@ def test_problem_names_the_check_but_its_labels_do_not(is_confirmed):
     assert not {"alive", "till"} & set(f"{finding.summary} {finding.remedy}".replace(")", " ").split())
 
 
+def test_failing_check_does_not_confirm_a_worse_fault_of_another_group():
+    job = service(group(2, 2), group(0, 1, "db"))
+    [finding] = findings_of(jobs=[read(job, checks=RegionChecks(by_job={KEY: checks(1, is_confirmed=True)}))])
+    assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DOWN, False)
+
+
+@pytest.mark.parametrize(("seconds", "is_confirmed"), [(240, False), (270, True)])
+def test_job_that_recovers_one_allocation_at_a_time_is_not_yet_confirmed_as_degraded(seconds, is_confirmed):
+    half = RegionChecks(by_job={KEY: checks(1, is_confirmed=True)})
+    down = read(RUNS, ago=600, checks=RegionChecks(by_job={KEY: checks(2, is_confirmed=True)}))
+    recovering = read(RUNS, ago=seconds, after=down, checks=half)
+    [finding] = findings_of(jobs=[read(RUNS, after=recovering, checks=half)])
+    assert (finding.problem.kind, finding.problem.is_confirmed) == (Kind.JOB_DEGRADED, is_confirmed)
+
+
 def test_new_results_change_the_verdict_of_an_unchanged_job_and_no_other():
     before = region_with(checks(), other_service())
     after = region_with(checks(2), before.known.by_key["shop", "web"].job, after=before)
@@ -153,15 +172,22 @@ def test_checks_that_are_not_monitored_are_a_yes_that_says_so(omission):
     assert report.answer.message.endswith(OMISSIONS[omission].message)
     assert jobs_to_dict(report)["details"]["not_checked"] == ["service_checks"]
     overview = overview_of(jobs=[region])
-    assert (overview.tone, overview.headline) == (Tone.OK, "Cluster default/global works; not all service checks are monitored")
+    assert (overview.tone, overview.headline) == (
+        Tone.OK,
+        "Cluster default/global works; not all service checks are monitored",
+    )
 
 
 def test_status_page_says_who_gets_the_token_before_and_after_it_is_switched_on():
     [notice] = problems_of(jobs=[read(RUNS, checks=RegionChecks(omissions={Provider.NOMAD: Omission.ACLS}))])
     assert "Clients then receive the jobs token" in notice.remedy.advice
     region = dataclasses.replace(region_with(checks(1, 4, unknown=1), is_token_passed_on=True), checks_age=28.0)
-    assert overview_of(jobs=[region]).jobs[REGION].endswith(
-        ". Service checks of 4 allocations: 1 failing, 1 unknown, 2 passing; the oldest result is 28s old; "
-        "clients receive the jobs token"
+    assert (
+        overview_of(jobs=[region])
+        .jobs[REGION]
+        .endswith(
+            ". Service checks of 4 allocations: 1 failing, 1 unknown, 2 passing; the oldest result is 28s old; "
+            "clients receive the jobs token"
+        )
     )
     assert jobs_to_dict(ask(region))["ages"]["checks"] == 28.0
