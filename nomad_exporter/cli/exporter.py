@@ -36,7 +36,7 @@ def run_exporter(raw: RawSettings, *, only_check: bool, auto_reload: bool) -> in
     config = load(file)
     try:
         if only_check:
-            return _check_config(config, raw, file)
+            return _check_config(config, file)
         # The file is kept until the exporter stops, so that ``locate`` can name the line of a wrong setting. Drop the
         # entries of the agents, which can be thousands and are not needed for that.
         file = replace(file, agents=None)
@@ -64,16 +64,16 @@ def _load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, c
     return config
 
 
-def _check_config(config: Config, raw: RawSettings, file: File) -> int:
+def _check_config(config: Config, file: File) -> int:
     """Read all files that the configuration names. Print the warnings, and what the exporter would do."""
-    from nomad_exporter.config.credentials import check_consul_credentials, check_credentials
+    from nomad_exporter.config.credentials import check_credentials
     from nomad_exporter.config.web_current import load_web_config
 
     check = partial(check_credentials, with_jobs_token=not config.jobs.is_switched_off)
     token_warnings = check(config.agents, file.agents)
     token_warnings += check([seed.agent for seed in config.seeds], file.seeds)
-    if not config.jobs.is_switched_off:
-        token_warnings += check_consul_credentials(config.checks.consul, raw, file)
+    if config.checks.consul and not config.jobs.is_switched_off:
+        token_warnings += check([config.checks.consul])
     web = load_web_config(config.server.web_config_file)
     print_warnings(config.warnings)
     print_warnings(dict.fromkeys(token_warnings))  # An agent and a seed can share a token file.

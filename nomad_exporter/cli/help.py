@@ -35,6 +35,15 @@ _GENERAL = "General"
 _MAX_OPTION_WIDTH = 40
 
 
+def _split_negation(option: click.Option, row: tuple[str, str]) -> list[tuple[str, str]]:
+    """Return the row of an option, or two rows if it has a negation, because both flags are too wide for one row."""
+    if not option.secondary_opts:
+        return [row]
+    flag = option.opts[0]
+    _, text = row
+    return [(flag, text), (option.secondary_opts[0], f"The opposite of {flag}.")]
+
+
 class HelpfulCommand(click.Command):
     """A command whose help groups the options by section, and whose errors suggest what the user meant."""
 
@@ -66,7 +75,7 @@ class HelpfulCommand(click.Command):
             if row:
                 setting = SETTINGS.get(option.name or "")
                 heading = SECTIONS[setting.section] if setting else _GENERAL
-                rows_by_heading.setdefault(heading, []).append(row)
+                rows_by_heading.setdefault(heading, []).extend(_split_negation(option, row))
         for heading, rows in rows_by_heading.items():
             with formatter.section(heading):
                 formatter.write_dl(rows, col_max=_MAX_OPTION_WIDTH)

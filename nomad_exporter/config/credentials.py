@@ -10,10 +10,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from nomad_exporter.base.credential_files import CredentialError, check_key, load_key_pair
-from nomad_exporter.config.consul_variables import with_consul_variables
 from nomad_exporter.config.errors import ConfigError, DocumentError
-from nomad_exporter.config.file import AgentEntries, File
-from nomad_exporter.config.raw import RawSettings, locate
+from nomad_exporter.config.file import AgentEntries
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.client import tls, token_form
@@ -54,19 +52,6 @@ def check_credentials(
                 if warning:
                     warnings.append(f"{trial.arguments[0]} {warning}")
     return warnings
-
-
-def check_consul_credentials(consul: Agent | None, raw: RawSettings, file: File) -> list[str]:
-    """Read each credential file for ``consul``, and return warnings about the files.
-
-    Raises ConfigError or DocumentError, which name the flag, the variable or the key whose file cannot be used.
-    """
-    if consul is None:
-        return []
-    try:
-        return check_credentials([consul])
-    except ConfigError as error:
-        raise locate(error, with_consul_variables(raw, file), file) from None
 
 
 def _trial_reads_of(agent: Agent, *, with_jobs_token: bool) -> Iterator[_TrialRead]:

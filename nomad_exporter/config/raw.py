@@ -29,6 +29,10 @@ class RawSettings:
     warnings: tuple[str, ...] = ()
     """Warnings about flags that were given under a former name."""
 
+    def is_left_to_file(self, field: str) -> bool:
+        """Return whether no flag and no variable sets ``field``, not even a variable of Consul."""
+        return field in self.defaults and not self.environment.get(SETTINGS[field].consul)
+
     def origin(self, field: str) -> str:
         """Return the flag or the variable that decides the value of ``field``, or an empty text if none is set."""
         if field in self.flags:
@@ -45,11 +49,11 @@ def locate(error: ConfigError, raw: RawSettings, file: File) -> ConfigError | Do
     An error can mention a second setting that the user has not set, as in "--nomad.cert-file requires
     --nomad.key-file". Name that setting like the wrong setting: both as flags, both as variables, or both as keys.
     """
-    is_error_in_file = error.field in raw.defaults and error.field in file.nodes
+    is_error_in_file = raw.is_left_to_file(error.field) and error.field in file.nodes
 
     def name_of(field: str) -> str:
         setting = SETTINGS[field]
-        if field in raw.defaults and (is_error_in_file or field in file.nodes):
+        if raw.is_left_to_file(field) and (is_error_in_file or field in file.nodes):
             return f"{setting.section}.{setting.key}"
         return raw.origin(field) or _name_in_style_of(raw.origin(error.field), setting)
 

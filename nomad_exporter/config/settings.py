@@ -176,7 +176,7 @@ class Settings:
     token: Secret | None = _optional("nomad.token", "ACL token.", parsers.token, is_secret=True, nomad=("NOMAD_TOKEN",))
     jobs_token_file: Path | None = _optional(
         "nomad.jobs-token-file",
-        "File with the ACL token for jobs; only --poll.nomad-checks lets clients see it.",
+        "File with the ACL token for jobs; clients get it only with --poll.nomad-checks.",
         parsers.path,
         metavar="FILE",
     )
@@ -374,7 +374,7 @@ class Settings:
     )
     nomad_checks: bool | None = _switch_with_negation(
         "poll.nomad-checks",
-        "Read Nomad's checks; clients then get the jobs token (default: off with ACLs).",
+        "Read Nomad's checks; clients get the jobs token (default: off with ACLs).",
     )
     failure_threshold: int = _setting(
         "verdict.failure-threshold",

@@ -13,7 +13,7 @@ import trustme
 
 from nomad_exporter.cli.entry import command
 from nomad_exporter.cli.errors import print_error
-from nomad_exporter.config.settings import AGENT, SETTINGS
+from nomad_exporter.config.settings import AGENT, CONSUL, SETTINGS
 from nomad_exporter.config.web_file import SECTIONS
 from tests.contract.test_secrets import visible_text
 from tests.support.agents import free_port
@@ -40,8 +40,13 @@ VALUES = {**TEXTS, "list": [MARKER], "mapping": {MARKER: MARKER}}
 FIELDS = [field for field, setting in SETTINGS.items() if setting.can_hold_secret and field != "web_config_file"]
 """The settings into which users put secrets; the path of a missing configuration file may be quoted."""
 
-PAIRS = {"cert_file": "key_file", "key_file": "cert_file"}
-"""Settings that an agent must have together."""
+PAIRS = {
+    "cert_file": "key_file",
+    "key_file": "cert_file",
+    "consul_cert_file": "consul_key_file",
+    "consul_key_file": "consul_cert_file",
+}
+"""Settings that an agent or Consul must have together."""
 
 Output = Callable[..., str]
 
@@ -77,7 +82,7 @@ def written(folder: Path, document: Any) -> Path:
 @pytest.mark.parametrize("field", [field for field in FIELDS if not SETTINGS[field].is_secret])
 def test_value_of_a_flag_is_not_quoted(output: Output, field: str, text: str) -> None:
     both = [f"{SETTINGS[name].flag}={text}" for name in (field, PAIRS.get(field)) if name]
-    address = [] if field == "address" else ["--nomad.address=https://localhost"]
+    address = [f"{SETTINGS[name].flag}=https://localhost" for name in ("address", "consul_address") if name != field]
 
     assert MARKER not in output("--config.check", *address, *both)
 
@@ -88,6 +93,7 @@ def test_value_of_a_variable_is_not_quoted(
     output: Output, variable: str, text: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("NOMAD_ADDR", "https://localhost")
+    monkeypatch.setenv("NOMAD_EXPORTER_CONSUL_ADDRESS", "https://localhost")
     monkeypatch.setenv(variable, text)
 
     assert MARKER not in output("--config.check")
@@ -100,6 +106,8 @@ def test_value_in_the_file_is_not_quoted(output: Output, field: str, value: Any,
     keys = {key: value for key in (setting.key, PAIRS.get(setting.key)) if key}
     agent = {"address": "https://localhost", **(keys if setting.section == AGENT else {})}
     others = {} if setting.section == AGENT else {setting.section: keys}
+    if setting.section == CONSUL:
+        others[CONSUL] = {"address": "https://localhost", **keys}
 
     assert MARKER not in output("--config.check", f"--config.file={written(folder, {'agents': [agent], **others})}")
 

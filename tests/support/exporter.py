@@ -79,7 +79,7 @@ class Exporter:
 
 def environment(extra: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the environment without variables of Nomad and the exporter, and with ``extra``."""
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("NOMAD_")}
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("NOMAD_", "CONSUL_"))}
     return {**inherited, **(extra or {})}
 
 

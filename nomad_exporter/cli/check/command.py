@@ -253,10 +253,8 @@ def _print_jobs(report: JobsReport, *, warn: bool, as_json: bool) -> int:
 
 def _check_credentials(raw: RawSettings, file: File, config: Config, question: str, selection: Selection) -> None:
     """Raise ConfigError or DocumentError if a credential file of Consul or of the listed agents cannot be used."""
-    from nomad_exporter.config.credentials import check_consul_credentials, check_credentials
+    from nomad_exporter.config.credentials import check_credentials
 
-    if question == JOBS_QUESTION:
-        check_consul_credentials(config.checks.consul, raw, file)
     keys = {agent.key for agent in agents_to_poll(question, selection.names, selection.listed)}
     positions = [position for position, agent in enumerate(config.agents) if agent.key in keys]
     entries = None
@@ -265,6 +263,8 @@ def _check_credentials(raw: RawSettings, file: File, config: Config, question: s
     try:
         agents = [config.agents[position] for position in positions]
         check_credentials(agents, entries, with_jobs_token=question == JOBS_QUESTION)
+        if question == JOBS_QUESTION and config.checks.consul:
+            check_credentials([config.checks.consul])
     except ConfigError as error:
         raise locate(error, raw, file) from None
 

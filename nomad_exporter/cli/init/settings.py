@@ -6,6 +6,7 @@ import os
 import socket
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from nomad_exporter.cli.init.scrape_jobs import may_have_tls
 from nomad_exporter.config.credentials import check_credentials
@@ -33,15 +34,22 @@ def check_paths(config: Config, file: File) -> None:
     """
     _check_paths_of(config.agents, file.agents)
     _check_paths_of([seed.agent for seed in config.seeds], file.seeds)
+    _reject_token_as_path("consul_token_file", config.settings.consul_token_file)
+    consul = config.checks.consul
+    if consul:
+        check_credentials([replace(consul, credentials=Credentials())])
 
 
 def _check_paths_of(agents: Sequence[Agent], entries: Sequence[AgentEntries] | None) -> None:
     check_credentials([_as_scraped(agent) for agent in agents], entries)
     for credentials in {agent.credentials for agent in agents}:
-        paths = {"token_file": credentials.token_file, "jobs_token_file": credentials.jobs_token_file}
-        for field, path in paths.items():
-            if path and looks_like_token(path.name) and not os.path.lexists(path):
-                raise ConfigError(field, "must be the path of a file (got what looks like the token itself)")
+        _reject_token_as_path("token_file", credentials.token_file)
+        _reject_token_as_path("jobs_token_file", credentials.jobs_token_file)
+
+
+def _reject_token_as_path(field: str, path: Path | None) -> None:
+    if path and looks_like_token(path.name) and not os.path.lexists(path):
+        raise ConfigError(field, "must be the path of a file (got what looks like the token itself)")
 
 
 def _as_scraped(agent: Agent) -> Agent:

@@ -491,9 +491,9 @@ def test_help_lists_options_by_section(name: str, flag: str, capsys: pytest.Capt
 
     headings = re.findall(r"^([A-Z]\w+):$", capsys.readouterr().out, re.MULTILINE)
     assert headings == (
-        ["General", "Agent", "Discovery", "Polling", "Verdicts"]
+        ["General", "Agent", "Discovery", "Consul", "Polling", "Verdicts"]
         if name
-        else ["Agent", "Discovery", "Polling", "Verdicts", "Web", "Logging", "General", "Commands"]
+        else ["Agent", "Discovery", "Consul", "Polling", "Verdicts", "Web", "Logging", "General", "Commands"]
     )
 
 

@@ -320,6 +320,8 @@ def test_no_token_is_sent(init, nomad, monkeypatch):
     [
         (f"--nomad.token-file={TOKEN}", "--nomad.token-file must be the path of a file"),
         (f"--nomad.ca-file={TOKEN}", "No such file"),
+        (f"--consul.token-file={TOKEN}", "--consul.token-file must be the path of a file"),
+        (f"--consul.address=https://a:1 --consul.ca-file={TOKEN}", "--consul.ca-file must be the path of a PEM file"),
         ("--exporter-address=http://a:1", "--exporter-address must be a host and a port"),
         ("--alerts-file=missing.yml", "--alerts-file missing.yml: No such file"),
         ("--web.listen-address=unix:a", "--exporter-address is required"),
@@ -328,7 +330,7 @@ def test_no_token_is_sent(init, nomad, monkeypatch):
 )
 def test_wrong_setting_writes_nothing(init, flag, message):
     with pytest.raises(ERRORS, match=message) as raised:
-        init(*TLS_SEED, flag)
+        init(*TLS_SEED, *flag.split())
 
     assert TOKEN not in str(raised.value)
     assert not Path("setup").exists()

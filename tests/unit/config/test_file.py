@@ -333,7 +333,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         pytest.param(
             "agent: []",
             "fleet.yml:1: agent: unknown key (did you mean agents?); "
-            "known: agents, defaults, discover, log, poll, verdict, web",
+            "known: agents, consul, defaults, discover, log, poll, verdict, web",
             id="top",
         ),
         pytest.param(
@@ -360,7 +360,7 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
             "fleet.yml:2: poll.health-interval: unknown key (did you mean health_interval?); "
             "known: autopilot, client_health_interval, discover_interval, health_interval, "
             "interval, jobs, jobs_interval, jobs_meta, max_age, max_requests_per_second, "
-            "timeout",
+            "nomad_checks, timeout",
             id="a flag's spelling",
         ),
         pytest.param(

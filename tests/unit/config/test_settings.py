@@ -61,8 +61,8 @@ def test_exporter_variable_precedes_nomad_variable() -> None:
 
 
 @pytest.mark.parametrize("setting", SECRETS, ids=by_name)
-def test_secret_has_only_nomad_variable(setting: Setting) -> None:
-    assert setting.variables == setting.nomad
+def test_secret_has_only_the_variable_of_nomad_or_consul(setting: Setting) -> None:
+    assert setting.variables == (setting.nomad or (setting.consul,))
 
 
 @pytest.mark.parametrize(
