@@ -8,7 +8,8 @@
 defaults:
   # File with the ACL token; it needs deploy/nomad/policy.hcl. A changed file is read again.
   token_file: secrets/nomad-token
-  # File with the token for jobs; it needs deploy/nomad/jobs-policy.hcl. Only servers receive it.
+  # File with the token for jobs; it needs deploy/nomad/jobs-policy.hcl.
+  # Only servers receive it, unless you set poll.nomad_checks.
   jobs_token_file: secrets/nomad-jobs-token
   # CA certificates to verify the agents' certificates, for https addresses.
   ca_file: tls/nomad-agent-ca.pem
@@ -65,6 +66,15 @@ poll:
   jobs_interval: 30s
   # Keys of a job's meta that become labels of nomad_job_meta, such as meta_team, for routing alerts.
   jobs_meta: [team]
+  # Read Nomad's own service checks. Without ACLs, this is the default. With ACLs, clients then receive the jobs token.
+  #nomad_checks: true
+
+# The Consul agent from which the exporter reads the service checks that Consul runs; see docs/checks.md.
+#consul:
+#  address: https://127.0.0.1:8501
+#  # File with Consul's ACL token; docs/security.md has its policy.
+#  token_file: secrets/consul-token
+#  ca_file: tls/consul-agent-ca.pem
 
 # Thresholds of /health/live, /health/ready and /health/quorum, and the choice of critical jobs.
 verdict:

@@ -31,7 +31,7 @@ def keys(section: str) -> set[str]:
     return {setting.key for setting in SETTINGS.values() if setting.section == section and not setting.is_secret}
 
 
-@pytest.mark.parametrize("section", ["poll", "verdict"])
+@pytest.mark.parametrize("section", ["consul", "poll", "verdict"])
 def test_schema_knows_every_setting(section: str) -> None:
     assert set(CONFIG[section]["properties"]) == keys(section)
 
