@@ -84,7 +84,7 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
 """What to do about each reason if the request went to Consul. Plain text, not Markdown."""
 
 _REWORDINGS: Mapping[str, str] = {
-    r"^agent ": "Consul ",
+    r"^(agent|the server) ": "Consul ",
     r"^cannot verify agent certificate": "cannot verify Consul's certificate",
     r", not from Nomad$": ", not from Consul",
     r"^(?:consul_)?(token|ca|cert|key)_(file|path) must be ": r"--consul.\1-\2 must be ",
@@ -100,6 +100,9 @@ def consul_failure(failure: Failure) -> Failure:
     detail = failure.detail
     for pattern, replacement in _REWORDINGS.items():
         detail = re.sub(pattern, replacement, detail)
+    # The detail appears in a sentence about Nomad's jobs, where "connection refused" would seem to be about Nomad.
+    if not re.search(r"\bConsul\b|^--consul\.", detail):
+        detail = f"Consul: {detail}"
     if failure.reason is FailureReason.STATUS and failure.remedy:
         return replace(failure, detail=detail)
     return replace(failure, detail=detail, remedy=CONSUL_REMEDIES[failure.reason])

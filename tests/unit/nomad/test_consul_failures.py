@@ -75,7 +75,7 @@ def test_wrong_token_files_speak_of_consul(tmp_path: Path) -> None:
     outcome = request(replace(CONSUL, credentials=Credentials(token_file=tmp_path / "output")), files)
     request(replace(CONSUL, credentials=Credentials(token_file=tmp_path / "variable"), tls=Tls(ca_file=MISSING)), files)
 
-    assert detail_of(outcome) == "output: must hold only the Secret ID, not the whole output of consul acl"
+    assert detail_of(outcome) == "Consul: output: must hold only the Secret ID, not the whole output of consul acl"
     problem = "does not look like a Consul token (UUID); remove the name before the value, such as CONSUL_HTTP_TOKEN="
     assert warnings == [f"{tmp_path / 'variable'} {problem}"]
 
@@ -83,10 +83,14 @@ def test_wrong_token_files_speak_of_consul(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("reply", "text", "advice"),
     [
-        (Reply(403, b"ACL not found"), "unauthorized: HTTP 403: token rejected, or without permission", "node_prefix"),
+        (
+            Reply(403, b"ACL not found"),
+            "unauthorized: Consul: HTTP 403: token rejected, or without permission",
+            "node_prefix",
+        ),
         (
             Reply(403, b"Permission denied", has_sent_token=False),
-            "unauthorized: HTTP 403: permission denied, and no token is set",
+            "unauthorized: Consul: HTTP 403: permission denied, and no token is set",
             "--consul.token-file",
         ),
         (
@@ -94,7 +98,7 @@ def test_wrong_token_files_speak_of_consul(tmp_path: Path) -> None:
             "tls: Consul speaks HTTPS, but its address starts with http://",
             "--consul.address",
         ),
-        (Reply(500, b"No cluster leader"), "status: HTTP 500", "have a leader"),
+        (Reply(500, b"No cluster leader"), "status: Consul: HTTP 500", "have a leader"),
         (Reply(502, b"<html>"), "gateway: HTTP 502, not from Consul", "gateway"),
     ],
 )
