@@ -6,14 +6,20 @@ import json
 import socket
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 import requests
 
-from tests.support.agents import RecordedAgent, Script, scripted
+from nomad_exporter.nomad.agent import Agent, Credentials, Secret
+from nomad_exporter.nomad.client.network import Network
+from nomad_exporter.nomad.client.transport import Transport
+from tests.support.agents import RecordedAgent, Script, free_port, scripted
+from tests.support.check_server import CheckServer
 from tests.support.exporter import Exporter, run, running
 from tests.support.recordings import situation
+from tests.support.transports import fresh_credentials
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.ci, pytest.mark.slow]
@@ -87,7 +93,12 @@ AGENTS: dict[str, Script] = {
 @pytest.fixture(params=list(AGENTS.values()), ids=list(AGENTS))
 def exporter(request: pytest.FixtureRequest) -> Iterator[Exporter]:
     """Yield an exporter with a token and a password that has polled every source of the agent at least twice."""
-    environment = {"NOMAD_TOKEN": TOKEN, "NOMAD_HTTP_AUTH": f"poller:{PASSWORD}"}
+    environment = {
+        "NOMAD_TOKEN": TOKEN,
+        "NOMAD_HTTP_AUTH": f"poller:{PASSWORD}",
+        "NOMAD_EXPORTER_CONSUL_ADDRESS": f"http://poller:{PASSWORD}@127.0.0.1:{free_port()}",
+        "CONSUL_HTTP_TOKEN": "root-token-of-consul",
+    }
     intervals = ("--poll.interval", "100ms", "--poll.health-interval", "100ms", "--log.level", "debug")
     with (
         scripted(request.param) as address,
@@ -119,6 +130,21 @@ def test_no_secret_is_visible(exporter: Exporter) -> None:
     visible = visible_text(exporter)
 
     assert not [secret for secret in SECRETS if secret in visible]
+
+
+@pytest.mark.parametrize("script", AGENTS.values(), ids=AGENTS)
+def test_no_secret_is_kept_from_an_answer_of_consul(script: Script) -> None:
+    server = CheckServer()
+    server.run(provider="consul")
+    with scripted(script) as address:
+        consul = Agent("Consul", address, Credentials(Secret(TOKEN)), is_consul=True)
+        with closing(Transport(consul, fresh_credentials(), Network())) as transport:
+            group = server.read_group(consul=transport.get)
+
+    assert group.unknown == 2
+    kept = repr(server.previous)
+    assert "Consul" in kept
+    assert not [secret for secret in SECRETS if secret in kept]
 
 
 def test_secrets_reach_the_agent() -> None:
