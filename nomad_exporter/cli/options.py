@@ -14,6 +14,7 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.raw import RawSettings
 from nomad_exporter.config.settings import (
     AGENT,
+    CONSUL,
     DISCOVER,
     FILE_FLAG,
     FILE_VARIABLE,
@@ -30,9 +31,16 @@ _FORMER_OPTIONS = {field: f"former_{field}" for field in FORMER}
 
 _PRECEDENCE = (ParameterSource.COMMANDLINE, ParameterSource.ENVIRONMENT, ParameterSource.DEFAULT)
 
+_REMEDIES_FOR_REPEATS = {
+    AGENT: "list several agents in --config.file",
+    DISCOVER: "list several agents in --config.file",
+    CONSUL: "run one exporter for each datacenter of Consul",
+}
+"""The sections whose flags reject a second value, each with what to do instead."""
+
 
 class AgentOption(click.Option):
-    """An option about the default agent, such as ``--nomad.address``, which rejects a second value.
+    """An option about the default agent or Consul, such as ``--nomad.address``, which rejects a second value.
 
     A user who repeats the flag wants to monitor several agents, but click would silently keep only the last value.
     """
@@ -46,8 +54,8 @@ class AgentOption(click.Option):
         name = str(self.name)
         values = opts.get(name) or []
         if len(set(values)) > 1:
-            problem = "was given several times, with different values; list several agents in --config.file"
-            raise click.UsageError(f"{self.opts[0]} {problem}", ctx)
+            remedy = _REMEDIES_FOR_REPEATS[SETTINGS[name].section]
+            raise click.UsageError(f"{self.opts[0]} was given several times, with different values; {remedy}", ctx)
         if values:
             opts = {**opts, name: values[0]}
         return super().consume_value(ctx, opts)
@@ -103,7 +111,7 @@ def _choose_class(setting: Setting, *, has_flag: bool) -> type[click.Option]:
     if not has_flag:
         return EnvOnlyOption
     takes_one_value = not setting.is_switch and not setting.is_repeatable
-    if takes_one_value and setting.section in (AGENT, DISCOVER):
+    if takes_one_value and setting.section in _REMEDIES_FOR_REPEATS:
         return AgentOption
     return click.Option
 

@@ -157,6 +157,11 @@ ERRORS = [
         ["--consul.address=http://consul:8500/ui"],
         "--consul.address must end after the port: Consul serves its API at the root, not below a path",
     ),
+    (
+        [HTTP, HTTPS],
+        "--consul.address was given several times, with different values; "
+        "run one exporter for each datacenter of Consul",
+    ),
     ([HTTP, "CONSUL_HTTP_SSL=1"], "--consul.address must start with https://, because CONSUL_HTTP_SSL is true"),
     (
         ["consul: {address: 'http://consul:8500'}", "CONSUL_HTTP_SSL=yes"],
