@@ -61,13 +61,18 @@ class RegionReader:
             ScheduledPoll(
                 name=f"{region.cluster} region {region.name} {subject.source.name}",
                 interval=subject.interval,
-                action=partial(self.read, region, subject),
+                action=partial(self._read_as_configured, region, subject.source),
                 is_wanted=partial(self.can_read, region, subject.source),
                 target=subject.timeout,
             )
             for subject in self.regions.subjects
             if subject.covers(region)
         ]
+
+    def _read_as_configured(self, region: RegionKey, source: Source[Any], lateness: float) -> PollOutcome:
+        # A reload replaces the subjects, but keeps a scheduled poll whose interval and timeout have not changed.
+        subject = next((subject for subject in self.regions.subjects if subject.source is source), None)
+        return self.read(region, subject, lateness) if subject else PollOutcome.COMPLETED
 
     def can_read(self, region: RegionKey, source: Source[Any]) -> bool:
         """Return whether the region has a server that can be asked."""

@@ -318,3 +318,14 @@ def test_nodes_beyond_the_budget_are_reported_for_the_server_that_was_asked(moni
     assert monitor.series("poll_omitted_values") == [
         'nomad_exporter_poll_omitted_values{agent="s1.global",source="nodes",kind="nodes"} 1'
     ]
+
+
+def test_scheduled_poll_reads_as_the_newest_configuration_says(monitor: Monitor) -> None:
+    [poll] = monitor.reader.scheduled_polls(REGION)
+    [subject] = monitor.reader.regions.subjects
+    other_answer = Nodes(())
+    monitor.reader.regions.configure([replace(subject, read=lambda *_: other_answer)])
+
+    poll.action(0.0)
+
+    assert monitor.reader.regions.get(REGION, NODES).answer is other_answer
