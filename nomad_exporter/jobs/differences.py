@@ -10,12 +10,21 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.changes.events import Entity, Event, Kind
-from nomad_exporter.jobs.events import JobChange, about_job, condition_event, deployment_event, scaling_event
+from nomad_exporter.jobs.events import (
+    JobChange,
+    about_job,
+    checks_event,
+    condition_event,
+    deployment_event,
+    scaling_event,
+)
+from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.verdict import IDLE_STATES, JobVerdict, JudgedJob, JudgedJobs
 from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, JobKey, JobKind
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure
 
 _PROBLEMS: Mapping[Condition, Kind] = {
     Condition.DOWN: JobChange.DOWN,
@@ -53,6 +62,8 @@ class KnownRegion(NamedTuple):
 
     newest: JudgedJobs
     jobs: Mapping[JobKey, KnownJob]
+    checks_failure: Failure | None = None
+    """Why results of service checks could not be read, until all results are known again."""
 
 
 KnownRegions = Mapping[RegionKey, KnownRegion]
@@ -62,7 +73,8 @@ KnownRegions = Mapping[RegionKey, KnownRegion]
 def compare_jobs(before: KnownRegions, regions: Iterable[RegionJobs]) -> tuple[KnownRegions, list[Event]]:
     """Return what is known about the jobs of the ``regions``, and what has happened to these jobs since ``before``.
 
-    The first read of a region, or of a namespace, has no events. A region at rest costs nothing for each job.
+    In the first read of a region or a namespace, no job has an event.
+    A region at rest costs nothing for each job.
     """
     after = {}
     events: list[Event] = []
@@ -71,6 +83,7 @@ def compare_jobs(before: KnownRegions, regions: Iterable[RegionJobs]) -> tuple[K
         if isinstance(entry.known, JudgedJobs):
             new = _next_region(old, entry.known)
             after[entry.region] = new
+            events.extend(_checks_events(entry.region, old.checks_failure if old else None, new.checks_failure))
             if old and new.jobs is not old.jobs:
                 events.extend(_region_events(entry.region, old, new))
         elif old and entry.known.reason is not GapReason.NOT_MONITORED:
@@ -79,10 +92,20 @@ def compare_jobs(before: KnownRegions, regions: Iterable[RegionJobs]) -> tuple[K
 
 
 def _next_region(old: KnownRegion | None, judged: JudgedJobs) -> KnownRegion:
+    unknown = find_unknown_checks(judged.jobs.checks, judged.tally)
+    failure = unknown.failure if unknown else None
+    if unknown and old and failure is None:
+        failure = old.checks_failure
     if old and old.newest.by_key is judged.by_key:
-        return KnownRegion(judged, old.jobs)
+        return KnownRegion(judged, old.jobs, failure)
     old_jobs = old.jobs if old else {}
-    return KnownRegion(judged, {key: _next_job(old_jobs.get(key), job) for key, job in judged.by_key.items()})
+    return KnownRegion(judged, {key: _next_job(old_jobs.get(key), job) for key, job in judged.by_key.items()}, failure)
+
+
+def _checks_events(region: RegionKey, old: Failure | None, new: Failure | None) -> Iterator[Event]:
+    """Yield an event if the reads of service checks begin to fail, fail for another reason, or recover."""
+    if (old and old.reason) != (new and new.reason):
+        yield checks_event(region, new)
 
 
 def _next_job(old: KnownJob | None, judged: JudgedJob) -> KnownJob:

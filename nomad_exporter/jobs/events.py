@@ -8,8 +8,10 @@ from nomad_exporter.changes.events import Category, Entity, Event, Kind
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Deployment, JobKey
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, failure_remedy
 
 _JOBS = Category("job", is_frequent=True)
+_CHECKS = Category("region")
 
 
 class JobChange:
@@ -37,11 +39,23 @@ class JobChange:
     DEPLOYMENT_ENDED = Kind("deployment_ended", "deployment ended")
     """The deployment has succeeded or was cancelled. Neither kind is read, so they cannot be told apart."""
 
+    CHECKS_UNKNOWN = Kind("checks_unknown", "service checks cannot be read", logging.WARNING, phrase="cannot be read")
+    CHECKS_KNOWN = Kind("checks_known", "service checks are read again", phrase="are read again")
+
 
 def about_job(region: RegionKey, job: JobKey) -> Entity:
     """Return a job as the entity of an event."""
     fields = (("nomad_namespace", job.namespace), ("nomad_job", job.id))
     return Entity(_JOBS, str(job), fields, region=region)
+
+
+def checks_event(region: RegionKey, failure: Failure | None) -> Event:
+    """Return the event of a region in which results of service checks cannot be read, or can be read again."""
+    checks = Entity(_CHECKS, "service checks", (), region=region)
+    if failure is None:
+        return Event(JobChange.CHECKS_KNOWN, checks)
+    details = {"detail": failure.detail, "remedy": failure_remedy(failure)}
+    return Event(JobChange.CHECKS_UNKNOWN, checks, {"reason": failure.reason}, details=details, summary=failure.detail)
 
 
 def scaling_event(job: Entity, group: str, old_count: int, new_count: int) -> Event:

@@ -30,6 +30,11 @@ class CheckOptions:
     """How long an allocation with passing checks is not asked about again, unless it is urgent."""
 
     @property
+    def is_required(self) -> bool:
+        """Whether the user has asked for checks, so that a missing permission is a failure."""
+        return self.wants_nomad is True or self.consul is not None
+
+    @property
     def may_pass_on_jobs_token(self) -> bool:
         """Whether a request that a server forwards to a client may have the jobs token. Only the user can allow it."""
         return self.jobs.has_jobs_token and self.wants_nomad is True

@@ -75,7 +75,8 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
 
     allocations = read_allocations(servers, providers, options.jobs, before.allocations)
     if isinstance(allocations, Failure):
-        return allocations
+        # Without read-job, the verdicts about jobs already say that checks are not monitored.
+        return checks if is_token_at_fault(allocations) and not options.is_required else allocations
     details = read_details(servers, allocations, _find_open_starts(allocations, before, session.began), before.details)
     checks = replace(
         checks,
@@ -110,7 +111,6 @@ def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -
     is_used = is_provider_used(servers, provider)
     if not isinstance(is_used, Failure):
         return Usage(is_used, servers.began)
-    # Without read-job, the verdicts about jobs already say that checks are not monitored.
     may_be_used = not is_token_at_fault(is_used) and (before is None or before.is_used)
     return Usage(may_be_used, servers.began)
 

@@ -202,7 +202,7 @@ _OF_EACH_JOB = (
     ),
     _of_checks(
         "unknown",
-        "Running allocations whose service checks could not be read; absent without monitored checks.",
+        "Running allocations whose service checks are unknown; absent without monitored checks.",
         lambda group: group.unknown,
     ),
     _of_job(

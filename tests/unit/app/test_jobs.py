@@ -69,7 +69,7 @@ def test_only_a_recent_list_of_nodes_can_show_that_a_node_is_gone(age, missing):
     server.allocations["logs"] = [allocation("failed")]
     snapshot = Snapshot(AGENT).after(recorded(SELF, LEADER))
     listed_at = snapshot.last_poll_ended + -age
-    nodes_subject, jobs_subject = subjects(CONFIG, find_nodes=lambda _: listing)
+    nodes_subject, jobs_subject, _ = subjects(CONFIG, find_nodes=lambda _: listing)
     listing = Listing(snapshot.server_region, nodes_subject, Nodes(listed=()), listed_at, listed_at, ANY_SERVER, None)
 
     jobs = jobs_subject.read(Session(server.send, lambda: server.now, 10.0), snapshot, None)

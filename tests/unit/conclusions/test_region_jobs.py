@@ -45,7 +45,8 @@ def test_verdicts_are_shown_until_they_are_outdated(site):
     jobs = Jobs()
     read(site, jobs)
     (region,) = site.jobs(NOW + MAX_AGE)
-    assert (region.known.jobs, region.age) == (jobs, MAX_AGE)
+    assert region.known.jobs.by_key is jobs.by_key
+    assert region.age == MAX_AGE
     assert gap(site, MAX_AGE + 1) == ("outdated", "the next read has not ended")
     assert site.jobs(NOW + MAX_AGE + 1)[0].outdated is region.known
 

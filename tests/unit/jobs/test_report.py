@@ -203,11 +203,11 @@ def test_job_that_cannot_be_decoded_may_be_any_job_that_is_not_found() -> None:
     ("job", "aspects"),
     [
         (WEB, []),
-        (service("web", has_details=False), ["allocations", "deployments"]),
+        (service("web", has_details=False), ["allocations", "deployments", "service_checks"]),
         (service("web", has_details=False, is_stopped=True), []),
         (
             replace(service("log", has_details=False), kind=JobKind.SYSTEM),
-            ["allocations", "deployments", "system_job_nodes"],
+            ["allocations", "deployments", "service_checks", "system_job_nodes"],
         ),
         (periodic("backup", has_details=False), ["allocations", "schedules"]),
     ],

@@ -61,11 +61,14 @@ class Nomad:
             Selection(configured, (), frozenset()),
             select_jobs(**selected),
             poll_timeout=4.0,
-            checks=CheckReader(ChecksConfig(), connect, lambda: self.jobs.now, sleep=lambda _: None),
+            checks=CheckReader(ChecksConfig(), connect, lambda: self.jobs.now, sleep=self._sleep),
             connect=connect,
             clock=lambda: self.jobs.now,
             warn=self.warnings.append,
         )
+
+    def _sleep(self, seconds: float) -> None:
+        self.jobs.now += seconds
 
     def ask(self, *agents: Agent | str, **selected: str) -> JobsReport:
         return self.check(*agents, **selected).attempt(30.0)

@@ -4,7 +4,7 @@ import pytest
 
 from nomad_exporter.jobs.checks.source import USAGE_SECONDS
 from nomad_exporter.jobs.checks.summary import as_outdated
-from nomad_exporter.jobs.read.check_results import Omission
+from nomad_exporter.jobs.read.check_results import Omission, RegionChecks
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.nomad.reply import Reply
 from tests.support.answers import REFUSED
@@ -101,6 +101,12 @@ def test_unmonitored_providers_cost_two_requests_a_minute(server):
 def test_provider_counts_as_used_if_the_server_cannot_tell_unless_read_job_is_missing(server, reply, omissions):
     server.faults["/v1/allocations"] = reply
     assert len(server.read(**NOTHING_ON).region.omissions) == omissions
+
+
+def test_missing_permission_is_a_failure_only_if_the_user_has_asked_for_checks(server):
+    server.faults["/v1/allocations"] = DENIED
+    assert server.read(consul=None).region == RegionChecks()
+    assert server.read(consul=None, wants_nomad=True).reason == server.read().reason == "unauthorized"
 
 
 def test_old_nomad_is_not_asked(server):

@@ -5,6 +5,7 @@ import dataclasses
 import pytest
 
 from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.read.check_results import (
@@ -149,6 +150,15 @@ def test_unknown_results_are_no_yes_for_their_job_and_leave_other_jobs_alone():
     assert (problem.kind, problem.reason) == (Kind.CHECKS_UNKNOWN, REFUSED.reason)
     assert problem.message.endswith("Affected: shop/pay.")
     assert overview_of(jobs=[region]).tone is Tone.UNKNOWN
+
+
+def test_log_tells_once_that_results_cannot_be_read_and_once_that_all_are_known_again():
+    known = {}
+    logged = []
+    for job_checks in [*[checks(unknown=2, failure=REFUSED)] * 2, checks(unknown=1), checks(), checks(unknown=1)]:
+        known, events = compare_jobs(known, [region_with(job_checks)])
+        logged.append([(event.kind.name, event.fields.get("reason")) for event in events])
+    assert logged == [[("checks_unknown", "refused")], [], [], [("checks_known", None)], []]
 
 
 def test_failing_job_is_a_no_although_other_results_are_unknown():

@@ -56,7 +56,7 @@ SERVICES = {
     "runs fully": (service(group(2, 2)), "running ok: 2 of 2 running"),
     "runs without read-job": (
         service(group(2, 2), has_details=False),
-        "running ok: 2 of 2 running; tasks and deployments are not monitored",
+        "running ok: 2 of 2 running; tasks, checks and deployments are not monitored",
     ),
     "is being scaled down": (service(group(3, 2)), "running ok: 3 running, 2 wanted"),
     "runs partly": (service(group(2, 3)), "partly_running degraded: 2 of 3 running"),
@@ -294,7 +294,7 @@ SYSTEM_JOBS = {
     "runs": (system(group(3, starting=1), missing_nodes=()), "running ok: 3 running"),
     "runs without read-job": (
         system(group(3), has_details=False),
-        "running ok: 3 running; tasks and failures on single nodes are not monitored",
+        "running ok: 3 running; tasks, checks and failures on single nodes are not monitored",
     ),
     "is missing": (
         system(group(1), missing_nodes=("c2", "c3")),
@@ -493,7 +493,8 @@ def test_situation(job, expected):
 
 
 def test_every_state_has_a_situation_and_a_meaning():
-    assert {judge_job(job, NOW).state for job, _ in SITUATIONS.values()} == set(JobState)
+    states = {judge_job(job, NOW).state for job, _ in SITUATIONS.values()}
+    assert states == set(JobState) - {JobState.CHECKS_FAILING}  # That state has its table in test_checks.py.
     assert list(JOB_STATES) == list(JobState)
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.states import BROKEN, JOB_STATES, Condition, JobState
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS
+from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider
 from nomad_exporter.jobs.read.model import (
     UNSUCCESSFUL,
     DeploymentStatus,
@@ -22,7 +24,7 @@ from nomad_exporter.jobs.read.model import (
     Runs,
     Schedule,
 )
-from nomad_exporter.jobs.read.troubles import Cause, Phase
+from nomad_exporter.jobs.read.troubles import Cause, Origin, Phase
 from tests.support.job_facts import HOUR, MINUTE, NOON, deployment, trouble
 
 TIMES = (NOON - 48 * HOUR, NOON - HOUR, NOON - MINUTE, NOON + HOUR)
@@ -102,13 +104,38 @@ def judged():
     return [(job, judge_job(job, NOON)) for job in jobs]
 
 
+def random_checks(chance: random.Random, job: Job) -> JobChecks:
+    pick = chance.choice
+    oldest = FailingCheck(
+        provider=pick(list(Provider)), service=pick(NAMES), name=pick(NAMES), origin=Origin(), began=0
+    )
+    groups = []
+    for group in job.groups if job.kind in LASTING_KINDS else ():
+        failing = pick([0, 1, 2])
+        counts = {"failing": failing, "warning": pick([0, failing]), "unknown": pick(RARELY)}
+        groups.append(GroupChecks(name=group.name, allocations=2, oldest_failure=oldest if failing else None, **counts))
+    return JobChecks(tuple(groups))
+
+
+@pytest.fixture(scope="module")
+def with_checks(judged):
+    """Return the same jobs in the same order, judged with the results of service checks."""
+    chance = random.Random(1)  # noqa: S311 - the cases must be the same in every run
+    return [(job, judge_job(job, NOON, random_checks(chance, job))) for job, _ in judged]
+
+
 @pytest.fixture(scope="module")
 def called_ok(judged):
     return [job for job, verdict in judged if verdict.ok and not job.is_stopped]
 
 
-def test_cases_reach_every_state(judged):
-    assert {verdict.state for _, verdict in judged} == set(JobState)
+def test_cases_reach_every_state(judged, with_checks):
+    assert {verdict.state for _, verdict in judged + with_checks} == set(JobState)
+
+
+def test_checks_never_make_a_job_better(judged, with_checks):
+    for (job, without), (_, verdict) in zip(judged, with_checks, strict=True):
+        assert verdict.condition.rank <= without.condition.rank, job
 
 
 def test_job_is_never_ok_while_a_wanted_group_runs_nowhere(called_ok):
@@ -124,8 +151,8 @@ def test_service_is_never_ok_while_a_task_loops(called_ok):
     assert not [job for job in called_ok if job.kind is JobKind.SERVICE and any(map(is_looping, job.groups))]
 
 
-def test_exactly_the_broken_jobs_have_a_cause(judged):
-    for job, verdict in judged:
+def test_exactly_the_broken_jobs_have_a_cause(judged, with_checks):
+    for job, verdict in judged + with_checks:
         assert (verdict.cause is not None) == (verdict.condition in BROKEN), job
 
 
@@ -148,13 +175,13 @@ def test_job_is_down_only_if_a_group_loops_or_has_nothing_running_or_starting(ju
             assert empty or any(map(is_looping, job.groups)), job
 
 
-def test_condition_is_one_that_the_table_of_states_lists(judged):
-    for job, verdict in judged:
+def test_condition_is_one_that_the_table_of_states_lists(judged, with_checks):
+    for job, verdict in judged + with_checks:
         assert verdict.condition in JOB_STATES[verdict.state].conditions, job
 
 
-def test_every_fault_has_a_command_and_every_text_is_one_line(judged):
-    for job, verdict in judged:
+def test_every_fault_has_a_command_and_every_text_is_one_line(judged, with_checks):
+    for job, verdict in judged + with_checks:
         assert verdict.ok or verdict.remedy_in("global").command.startswith("nomad "), job
         assert verdict.finding, job
         assert (verdict.summary + str(verdict.remedy_in("global"))).isprintable(), job

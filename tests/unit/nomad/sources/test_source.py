@@ -11,8 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.nodes.read.history_source import read_nodes
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -39,6 +41,7 @@ READS: dict[Source[Any], Read[Any]] = {
     **{source: source.poll for source in SOURCES},
     NODES: partial(read_nodes, previous=None),
     JOBS: partial(read_jobs, options=JobOptions(), previous=None),
+    CHECKS: partial(read_checks, options=CheckOptions(wants_nomad=True, consul=lambda *_: REFUSED), previous=None),
 }
 
 every_source = pytest.mark.parametrize("source", ALL_SOURCES, ids=str)
@@ -261,5 +264,5 @@ def test_every_reply_is_an_answer_or_a_failure(
         else:
             assert reply_status in MAIN_REQUESTS[source].statuses
             # The list of jobs only counts its invalid entries, so no part of it may quote them.
-            shown = outcome if source is JOBS else outcome.invalid_fields
+            shown = outcome if source in (JOBS, CHECKS) else outcome.invalid_fields
             assert MARK.decode() not in repr(shown)

@@ -1,0 +1,75 @@
+"""How long ``check jobs`` reads service checks. Counts are the passing, failing and unknown allocations."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.cli.check.jobs.checks import CheckReader
+from nomad_exporter.cli.check.jobs.reads import JobsRead
+from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.nomad import MAX_REQUESTS
+from nomad_exporter.jobs.read.model import Jobs
+from nomad_exporter.jobs.read.options import JobOptions
+from nomad_exporter.nomad.agent import Address, Agent
+from tests.support.answers import REFUSED
+from tests.support.check_server import CheckServer, check
+
+SERVER = Agent("s1", Address("http", "s1", 4646))
+CONSUL = Agent("Consul", Address("http", "consul", 8500))
+
+
+@pytest.fixture
+def server():
+    return CheckServer()
+
+
+def read_checks(server):
+    """Return the checks that a check with 30 seconds finds, and the seconds that it has waited."""
+
+    def sleep(seconds):
+        server.now += seconds
+
+    def connect(agent):
+        return SimpleNamespace(get=server.ask_consul if agent is CONSUL else server.send)
+
+    began = server.now
+    reader = CheckReader(ChecksConfig(nomad=True, consul=CONSUL), connect, lambda: server.now, sleep)
+    read = reader.add_to(JobsRead(Jobs(), Snapshot(SERVER), JobOptions(), began), began + 30.0)
+    return read.jobs.checks, server.now.since(began)
+
+
+def counts(checks):
+    [group] = checks.by_job["default", "web"].groups
+    return group.passing, group.failing, group.unknown
+
+
+def test_each_passing_allocation_is_asked_about_once_without_waiting(server):
+    allocations = server.run(count=MAX_REQUESTS + 1)
+    checks, seconds = read_checks(server)
+    assert (counts(checks), seconds) == ((len(allocations), 0, 0), 0.0)
+    assert server.asked() == allocations
+
+
+@pytest.mark.parametrize(("provider", "wait"), [("nomad", 10.0), ("consul", 14.0)])
+def test_check_waits_for_the_second_failure(server, provider, wait):
+    server.run(provider=provider)[0].fail()
+    checks, seconds = read_checks(server)
+    assert (counts(checks), seconds) == ((1, 1, 0), wait)
+
+
+def test_failure_that_does_not_run_again_in_time_is_unknown(server):
+    server.run(checks=[check(interval=3600)])[0].fail()
+    checks, seconds = read_checks(server)
+    assert counts(checks) == (1, 0, 1)
+    assert seconds < 30.0
+    assert "--timeout" in checks.by_job["default", "web"].failure.remedy
+
+
+@pytest.mark.parametrize("fault", ["consul", "/v1/allocations"])
+def test_failed_read_is_not_repeated(server, fault):
+    server.run(provider="consul")
+    server.faults[fault] = REFUSED
+    checks, seconds = read_checks(server)
+    assert seconds == 0.0
+    assert not checks.is_current or counts(checks) == (0, 0, 2)
