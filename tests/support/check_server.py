@@ -220,6 +220,7 @@ def _stub(allocation):
         "NodeID": f"id-{allocation.node}",
         "NodeName": allocation.node,
         "DeploymentStatus": {"Healthy": allocation.healthy, "Canary": allocation.canary},
+        "CreateTime": int(allocation.events[0][1]) * SECOND,
         "ModifyTime": int(allocation.changed) * SECOND,
         "provider": allocation.provider,
     }

@@ -57,6 +57,8 @@ class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
     consul_checks: tuple[ConsulCheck, ...] = ()
     start_seconds: float = DEFAULT_START_SECONDS
     """How long an allocation may take to pass its checks after a start."""
+    is_health_by_checks: bool = True
+    """False if Nomad can call an allocation healthy before it answers, as with ``health_check = "task_states"``."""
 
 
 class Details(Struct, frozen=True, kw_only=True, gc=False):
@@ -202,23 +204,24 @@ def _decode(allocation: Allocation, reply: Reply) -> Details | None:
     if reply.body.startswith(b"alloc not found"):
         return None
     body = _BODY.decode(reply.body)
-    groups = {shown(group.name): group for group in body.job.task_groups or ()}
+    groups = {shown(group.name): _definition(group) for group in body.job.task_groups or ()}
     events = [event for state in (body.task_states or {}).values() for event in state.events or ()]
     starts = [to_seconds(event.time) for event in events if event.type in _STARTS]
     last_start = max(starts, default=allocation.origin.created)
     return Details(
         changed=allocation.changed,
-        groups={name: _definition(group) for name, group in groups.items()},
+        groups=groups,
         last_start=last_start,
-        is_start_judged=_is_judged_since(last_start, body.deployment_status, groups.get(allocation.group, _Group())),
+        is_start_judged=_is_judged_since(
+            last_start, body.deployment_status, groups.get(allocation.group, _NO_DEFINITION)
+        ),
     )
 
 
-def _is_judged_since(start: float, status: _DeploymentStatus | None, group: _Group) -> bool:
+def _is_judged_since(start: float, status: _DeploymentStatus | None, group: GroupDefinition) -> bool:
     if status is None or status.healthy is None or status.timestamp is None or status.timestamp.timestamp() < start:
         return False
-    # With "task_states" or "manual", an allocation can be healthy long before it answers.
-    return not status.healthy or all(strategy.health_check == "checks" for strategy in group.strategies)
+    return not status.healthy or group.is_health_by_checks
 
 
 def _definition(group: _Group) -> GroupDefinition:
@@ -239,6 +242,7 @@ def _definition(group: _Group) -> GroupDefinition:
         providers=frozenset(providers),
         consul_checks=tuple(consul_checks),
         start_seconds=to_seconds(deadline) or DEFAULT_START_SECONDS,
+        is_health_by_checks=all(strategy.health_check == "checks" for strategy in group.strategies),
     )
 
 

@@ -26,8 +26,11 @@ class Target(NamedTuple):
         return now.wall - self.allocation.changed < self.definition.start_seconds
 
     def awaits_health(self, now: Instant) -> bool:
-        """Return whether the allocation may be starting, and Nomad has not judged it as healthy or unhealthy."""
-        return self.allocation.is_healthy is None and self.has_changed_lately(now)
+        """Return whether the allocation may be starting, and Nomad has not judged it by its checks."""
+        if self.allocation.is_healthy is None:
+            return self.has_changed_lately(now)
+        is_young = now.wall - self.allocation.origin.created < self.definition.start_seconds
+        return self.allocation.is_healthy and is_young and not self.definition.is_health_by_checks
 
 
 class FailedRun(Struct, frozen=True, kw_only=True, gc=False):

@@ -97,6 +97,14 @@ def test_start_is_over_when_nomad_has_judged_it_by_its_checks(server, provider, 
     assert server.counts(3) == (0, failing, 0)
 
 
+def test_allocation_that_is_healthy_before_it_answers_is_not_unknown_at_its_first_sighting(server, provider):
+    update = {"HealthCheck": "task_states"}
+    server.run(count=1, provider=provider, update=update)
+    server.read()
+    server.start(provider, update=update).healthy = True
+    assert server.counts() == (1, 0, 0)
+
+
 def test_restart_is_a_new_start_although_the_last_result_still_passes(server, provider):
     [only] = server.run(count=1, provider=provider, checks=[check(interval=30)])
     server.read(2)
