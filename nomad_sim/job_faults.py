@@ -40,12 +40,12 @@ def _dispatch(behavior: Behavior) -> Change:
     return lambda operator: operator.dispatch(TRANSCODE.key, behavior)
 
 
-def _break_one_allocation(key: Key) -> Change:
+def _break_one_allocation(key: Key, behavior: Behavior = Behavior.EXITS) -> Change:
     def apply(operator: JobOperator) -> None:
         job = operator.job(key)
         if not job.live:
             raise LookupError(f"{key} runs nowhere")
-        operator.change_behavior(job.spec.with_groups(behavior=Behavior.EXITS, only_in_slot=job.live[-1].slot))
+        operator.change_behavior(job.spec.with_groups(behavior=behavior, only_in_slot=job.live[-1].slot))
 
     return apply
 
@@ -89,6 +89,13 @@ JOB_FAULTS: Mapping[str, JobFault] = {
     "crash-sidecar": JobFault(
         behave(CART.key, Behavior.EXITS, only_in_task=TaskKind.SIDECAR, restart=Restart.FOR_EVER),
         "let the sidecars of cart crash at each start, while their allocations count as running",
+    ),
+    "fail-checks": JobFault(
+        behave(WEB.key, Behavior.FAILS_CHECK, only_in_slot=""),
+        "let all allocations of web fail their checks, while they keep running",
+    ),
+    "fail-one-check": JobFault(
+        _break_one_allocation(WEB.key, Behavior.FAILS_CHECK), "let one of the three allocations of web fail its checks"
     ),
     "scale-to-zero": JobFault(_run(CART.with_groups(count=0)), "scale cart to 0"),
     "stop": JobFault(_run(replace(CART, is_stopped=True)), "stop cart"),

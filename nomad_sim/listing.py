@@ -12,6 +12,7 @@ from nomad_sim.incidents.runner import IncidentRunner
 from nomad_sim.job_faults import JOB_FAULTS
 from nomad_sim.model.agents import Agent
 from nomad_sim.model.cluster import Cluster
+from nomad_sim.model.jobs.checks import has_checks, last_run
 from nomad_sim.model.jobs.specs import Key
 from nomad_sim.model.jobs.state import RUNNING, Job
 from nomad_sim.model.world import World
@@ -63,7 +64,7 @@ def list_jobs(runner: IncidentRunner) -> str:
 def job_rows(cluster: Cluster) -> list[JobRow]:
     """Return the jobs of the first region, sorted, without the runs of other jobs."""
     jobs = sorted(cluster.jobs_of_first_region().store.by_key.items())
-    return [JobRow(key, _kind(job), _job_state(job)) for key, job in jobs if not job.spec.parent_id]
+    return [JobRow(key, _kind(job), _job_state(cluster.world, job)) for key, job in jobs if not job.spec.parent_id]
 
 
 def _kind(job: Job) -> str:
@@ -72,13 +73,17 @@ def _kind(job: Job) -> str:
     return "parameterized" if job.spec.is_parameterized else job.spec.type
 
 
-def _job_state(job: Job) -> str:
-    """Return Nomad's status of a job, with its active runs or allocations and its deployment."""
+def _job_state(world: World, job: Job) -> str:
+    """Return Nomad's status of a job, with its active runs or allocations, their checks and its deployment."""
     parts = ["stopped" if job.spec.is_stopped else job.status]
     if job.spec.is_template:
         parts.append(f"active runs: {job.runs.get(RUNNING, 0)}")
     else:
         parts.append(f"running allocations: {sum(each.status == RUNNING for each in job.allocations)}")
+    checked = (each for each in job.allocations if has_checks(job, each))
+    failing = sum(last_run(each, world.now, world.timing).has_failed for each in checked)
+    if failing:
+        parts.append(f"with failing checks: {failing}")
     if job.queued:
         parts.append(f"queued: {len(job.queued)}")
     if job.deployment:

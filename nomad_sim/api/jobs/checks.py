@@ -7,7 +7,7 @@ from hashlib import sha256
 
 from nomad_sim import go
 from nomad_sim.api.jobs.task_states import SECRET, Json
-from nomad_sim.model.jobs.checks import Outcome, last_run
+from nomad_sim.model.jobs.checks import Outcome, has_checks, last_run
 from nomad_sim.model.jobs.specs import Check, Group
 from nomad_sim.model.jobs.state import Allocation, Job
 from nomad_sim.model.timing import Timing
@@ -50,7 +50,7 @@ def _definition(check: Check, timing: Timing) -> Json:
 def results(job: Job, allocation: Allocation, now: float, timing: Timing) -> Json | None:
     """Return the newest result of each check by its ID, or None if the allocation has no checks or has ended."""
     service = job.spec.group(allocation.group).service
-    if service is None or not service.checks or not allocation.is_live:
+    if service is None or not has_checks(job, allocation):
         return None
     run = last_run(allocation, now, timing)
 

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from nomad_sim.model.jobs.specs import Behavior, TaskKind
-from nomad_sim.model.jobs.state import RUNNING, Allocation
+from nomad_sim.model.jobs.state import RUNNING, Allocation, Job
 from nomad_sim.model.timing import Timing
 
 
@@ -29,6 +29,16 @@ class Run(NamedTuple):
 
     outcome: Outcome
     time: float
+
+    @property
+    def has_failed(self) -> bool:
+        return self.outcome in (Outcome.REFUSED, Outcome.ERROR)
+
+
+def has_checks(job: Job, allocation: Allocation) -> bool:
+    """Return whether the client runs checks for an allocation of this job."""
+    service = job.spec.group(allocation.group).service
+    return allocation.is_live and service is not None and bool(service.checks)
 
 
 def last_run(allocation: Allocation, now: float, timing: Timing) -> Run:

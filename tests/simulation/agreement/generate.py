@@ -15,7 +15,7 @@ WAITS = (0, 2, 7, 20, 35, 70, 70, 130, 330)
 """Seconds after a step: between two reads, beyond two reads, and beyond the exporter's patience with a start."""
 
 THEMES = (
-    ("crash-one", "crash-loop", "leak-memory", "heal"),
+    ("crash-one", "crash-loop", "leak-memory", "fail-checks", "fail-one-check", "heal"),
     ("crash-sidecar", "miss-variable", "heal", "scale-to-zero", "stop", "purge", "repair"),
     ("deploy", "deploy-unhealthy", "deploy-and-revert", "deploy-too-big", "hang-prestart", "heal"),
     ("deploy-canary", "promote", "deploy-crashing-canary"),

@@ -74,6 +74,16 @@ def test_name_that_several_regions_use_needs_its_region() -> None:
     run_with_harness(scenario, regions=2)
 
 
+def test_list_of_jobs_counts_the_allocations_with_failing_checks() -> None:
+    async def scenario(harness: SimHarness) -> None:
+        await harness.later(20.0)
+        await harness.ask("POST", "/jobs/fail-one-check")
+
+        assert "running allocations: 3, with failing checks: 1," in (await harness.ask("GET", "/jobs")).text
+
+    run_with_harness(scenario)
+
+
 def test_job_is_broken_and_repaired() -> None:
     async def scenario(harness: SimHarness) -> None:
         async def payments() -> str:

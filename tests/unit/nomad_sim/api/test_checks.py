@@ -11,9 +11,8 @@ from nomad_sim.api.acl import JOB_COUNTING, JOB_READING, Acl, in_namespace
 from nomad_sim.api.jobs.task_states import SECRET
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.faults import inject_job_fault
-from nomad_sim.job_faults import behave
 from nomad_sim.model.jobs.catalogue import API, CART, WEB
-from nomad_sim.model.jobs.specs import Behavior, Spec
+from nomad_sim.model.jobs.specs import Spec
 from nomad_sim.model.jobs.state import Allocation
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import pass_time
@@ -94,7 +93,7 @@ def test_checks_of_a_new_allocation_are_pending_and_then_pass(api: NomadApi) -> 
 
 def test_failing_checks_run_again_and_again_and_only_the_client_knows(api: NomadApi) -> None:
     before = get(api, listing("nomad"))
-    behave(WEB.key, Behavior.FAILS_CHECK)(api.cluster.jobs_of(SERVER))
+    inject_job_fault(api.cluster, "fail-checks")
     earlier, _ = results(api, WEB)
     pass_time(api.cluster, 5.0)
     alive, warm = results(api, WEB)
@@ -103,6 +102,19 @@ def test_failing_checks_run_again_and_again_and_only_the_client_knows(api: Nomad
     assert alive["Timestamp"] == earlier["Timestamp"] + 5
     assert SECRET in alive["Output"]
     assert get(api, listing("nomad")) == before
+
+
+@pytest.mark.parametrize(
+    ("faults", "failing"),
+    [(["fail-one-check"], 1), (["fail-one-check", "fail-checks"], 3), (["fail-checks", "repair"], 0)],
+)
+def test_fault_decides_how_many_allocations_fail(api: NomadApi, faults: list[str], failing: int) -> None:
+    for fault in faults:
+        inject_job_fault(api.cluster, fault)
+
+    allocations = api.cluster.jobs_of(SERVER).job(WEB.key).live
+    statuses = [{result["Status"] for result in get(api, path_of(each)).values()} for each in allocations]
+    assert statuses == [{"success"}] * (3 - failing) + [{"failure"}] * failing
 
 
 def test_check_is_refused_while_the_main_task_does_not_run(api: NomadApi) -> None:
