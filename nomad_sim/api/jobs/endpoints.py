@@ -133,7 +133,8 @@ def _list_allocations(query: Query) -> ApiResponse:
 
     @cache
     def whole_job(key: Key) -> Json:
-        return query.whole_job(query.store.by_key[key])
+        # Most filters do not test the job, and would take much longer with it.
+        return query.whole_job(query.store.by_key[key]) if "Job." in query.request.first("filter") else {}
 
     def item(job: Job, allocation: Allocation) -> Item:
         # A filter sees the job and the tasks, even if the answer leaves them out.
