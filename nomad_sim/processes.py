@@ -148,17 +148,20 @@ def _exporter_config(options: Options, setups: Sequence[Setup], credentials: Cre
         for setup in setups
     ]
     interval = options.interval if options.agents <= SMALL_FLEET else max(options.interval, LARGE_FLEET_INTERVAL)
+    poll = {
+        "interval": f"{interval:g}s",
+        "health_interval": f"{options.interval:g}s",
+        "jobs": True,
+        "jobs_interval": f"{interval:g}s",
+        "jobs_meta": ["team"],
+    }
+    if options.acl:
+        poll["nomad_checks"] = True
     grace = f"{VERDICT_GRACE / options.pace:g}s"
     return {
         "defaults": {name: value for name, value in asdict(credentials).items() if value},
         "agents": agents,
-        "poll": {
-            "interval": f"{interval:g}s",
-            "health_interval": f"{options.interval:g}s",
-            "jobs": True,
-            "jobs_interval": f"{interval:g}s",
-            "jobs_meta": ["team"],
-        },
+        "poll": poll,
         "verdict": {"heartbeat_grace": grace, "max_leader_contact": grace, "max_apply_lag": MAX_APPLY_LAG},
     }
 

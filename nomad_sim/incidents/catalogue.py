@@ -36,6 +36,7 @@ _ALL = (
     access.ACL_OFF,
     maintenance.SECOND_CLUSTER,
     workloads.SERVICE_DOWN,
+    workloads.CHECKS_FAIL,
     workloads.DEPLOYMENT_FAILS,
     workloads.JOB_DOES_NOT_FIT,
     workloads.TASK_CRASHES,

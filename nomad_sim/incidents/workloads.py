@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from nomad_sim.incidents.expectations import HEARTBEAT, client_ready, healthy
-from nomad_sim.incidents.scenario import SERVERS, Action, Incident, JobExpectation, Role, Step
+from nomad_sim.incidents.scenario import SERVERS, Action, Incident, JobExpectation, Requirements, Role, Step
 from nomad_sim.job_faults import REPAIR
-from nomad_sim.model.jobs.catalogue import API, CRASHES, LEAKS, PAYMENTS, TOO_BIG
+from nomad_sim.model.jobs.catalogue import API, CRASHES, LEAKS, PAYMENTS, TOO_BIG, WEB
 
 DEPLOYMENT = 15.0
 """The time until a new allocation has started and is healthy."""
@@ -15,6 +15,9 @@ PROGRESS_DEADLINE = 65.0
 
 TWO_CRASHES = 10.0
 """The time until a task that exits at each start has failed twice, which is a crash loop."""
+
+TWO_CHECKS = 10.0
+"""The time until a client has run a check twice."""
 
 TWO_MEMORY_KILLS = 130.0
 """The time until a task with a memory leak was killed twice."""
@@ -39,6 +42,27 @@ SERVICE_DOWN = Incident(
             (JobExpectation(PAYMENTS.key, "running", DEPLOYMENT),),
         ),
     ),
+    alerts=("NomadJobDown",),
+)
+
+CHECKS_FAIL = Incident(
+    "checks-fail",
+    "All allocations of a service keep running, but fail their health check.",
+    (
+        Step(
+            "The allocations of web answer their checks with an error. The servers still count them as healthy.",
+            (Action("fail-checks"),),
+            _HEALTHY,
+            (JobExpectation(WEB.key, "checks_failing", TWO_CHECKS, "nomad_check"),),
+        ),
+        Step(
+            "The allocations answer again.",
+            (Action(REPAIR),),
+            _HEALTHY,
+            (JobExpectation(WEB.key, "running", TWO_CHECKS),),
+        ),
+    ),
+    Requirements(versions=("2.0", "1.10", "1.6")),
     alerts=("NomadJobDown",),
 )
 

@@ -48,6 +48,7 @@ COURSES = {
     "follower-cut-off": Course(17, 6, ("NomadServerFailed",)),
     "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
     "service-down": Course(3, 7),
+    "checks-fail": Course(3, 7),
     "client-disconnected": Course(4, 5, ("NomadAllocationsLost",)),
     "client-unreachable": Course(13, 6),
     "driver-unhealthy": Course(5, 5),
@@ -160,6 +161,7 @@ NOTIFICATIONS: Mapping[str, tuple[str, str | None, str | None]] = {
     "leader-killed": ("NomadAgentNotLive", None, None),
     "follower-cut-off": ("NomadLeaderContactLost", None, None),
     "service-down": ("NomadJobDown", "payments", "shop"),
+    "checks-fail": ("NomadJobDown", "web", "web"),
     "deployment-fails": ("NomadDeploymentFailed", "api", "web"),
     "job-does-not-fit": ("NomadJobDown", "too-big", None),
     "task-crashes": ("NomadJobDown", "crashes", None),
@@ -213,6 +215,18 @@ def test_rolling_restart_raises_nothing(tmp_path):
     timeline = play_for_alerts(incident, minutes, [*RULES, proof], tmp_path)
 
     assert names(*timeline.values()) == {"AllServersRestarted"}
+
+
+def test_alert_about_failing_checks_outlasts_a_restart_of_the_exporter(tmp_path):
+    incident = INCIDENTS["checks-fail"]
+    fire_within = COURSES[incident.name].fire_within
+    last_minute = fire_within + 8  # Longer than an alert keeps firing without its series.
+
+    timeline = play_for_alerts(incident, [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)
+
+    firing = timeline[fire_within]
+    assert names(firing) == {"NomadJobDown"}
+    assert all(timeline.get(minute) == firing for minute in range(fire_within, last_minute + 1))
 
 
 PER_CLUSTER = "by (nomad_cluster, nomad_region)"

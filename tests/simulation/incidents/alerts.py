@@ -30,11 +30,18 @@ An election then takes a few seconds longer, but the alerts are evaluated only o
 
 
 def play_for_alerts(
-    incident: Incident, step_minutes: Sequence[int], rules: Sequence[str], folder: Path, state: str = "firing"
+    incident: Incident,
+    step_minutes: Sequence[int],
+    rules: Sequence[str],
+    folder: Path,
+    state: str = "firing",
+    *,
+    restart_minute: int | None = None,
 ) -> Timeline:
     """Play the first steps of an incident, each for its ``step_minutes``. Return the alerts that have a ``state``.
 
     ``rules`` are the texts of rule files. The first step begins just after the scrape of minute 0.
+    The exporter restarts just before the scrape of ``restart_minute``, which therefore finds it without any result.
     """
     options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
     demo = SimulatedDemo(options, folder, TIMING)
@@ -50,6 +57,8 @@ def play_for_alerts(
         for _ in range(minutes):
             demo.pass_time(60.0)
             minute += 1
+            if minute - HEALTHY_MINUTES == restart_minute:
+                demo.restart_exporter()
             prometheus.scrape(minute, get_page)
 
     try:

@@ -41,15 +41,11 @@ class SimulatedDemo:
         self.cluster.advance(CLUSTER_AGE_SECONDS)
         self.datacenter = Datacenter(History(chance=options.seed), self.cluster)
         self._api = self.datacenter.api
-        self._loop = Loop(self.now, self.datacenter.advance)
 
         self._server = _ServerWithoutSockets(self._api, lambda: self.now, {EXPORTER_TOKEN: MONITOR})
         self._server.on_change = self._reload_exporter
         self._runner = IncidentRunner(self._server, self._api, options.pace, print)
-
-        runtime = simulated_runtime(self._loop, self.datacenter)
-        self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
-        self._exporter.start()
+        self._start_exporter()
 
     @property
     def now(self) -> float:
@@ -82,9 +78,20 @@ class SimulatedDemo:
         """Return what the command ``check`` finds with the exporter's configuration. No time passes."""
         return run_check(self._api, self._load_config(), question)
 
+    def restart_exporter(self) -> None:
+        """End the exporter, and start one that knows nothing of the past. No time passes."""
+        self.stop()
+        self._start_exporter()
+
     def stop(self) -> None:
         """End the exporter with all its requests."""
         self._loop.close()
+
+    def _start_exporter(self) -> None:
+        self._loop = Loop(self.now, self.datacenter.advance)
+        runtime = simulated_runtime(self._loop, self.datacenter)
+        self._exporter = Exporter(self._load_config(), self._load_config, runtime=runtime)
+        self._exporter.start()
 
     def _load_config(self) -> Config:
         credentials = Credentials()

@@ -108,6 +108,13 @@ def test_many_agents_are_polled_less_often(tmp_path: Path) -> None:
     assert poll(clients=30) == {"interval": "5s", "health_interval": "0.2s", "jobs_interval": "5s", **jobs}
 
 
+def test_exporter_reads_checks_even_with_acls(tmp_path: Path) -> None:
+    options = replace(OPTIONS, acl=True)
+    file = processes.write_exporter_config(options, setups(options, None), Credentials(), tmp_path)
+
+    assert json.loads(file.read_text())["poll"]["nomad_checks"] is True
+
+
 def test_exporter_configuration_has_role_and_region(tmp_path: Path) -> None:
     file = processes.write_exporter_config(OPTIONS, setups(OPTIONS, None), Credentials(), tmp_path)
     agents = json.loads(file.read_text())["agents"]

@@ -48,6 +48,7 @@ EXPECTED_NAMES = [
     "acl-off",
     "second-cluster",
     "service-down",
+    "checks-fail",
     "deployment-fails",
     "job-does-not-fit",
     "task-crashes",
@@ -163,6 +164,7 @@ def test_incident_ends_with_a_healthy_cluster(incident: Incident) -> None:
         "expire-certificate": "renew-certificate",
         "revoke-token": "restore-token",
         "crash-all": "repair",
+        "fail-checks": "repair",
         "deploy-unhealthy": "repair",
     }
     applied = [
