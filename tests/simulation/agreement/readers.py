@@ -1,17 +1,24 @@
 """The two readers of jobs that must agree: that of a running exporter, and that of ``check jobs``.
 
-A read takes no simulated time, so both readers see the same moment.
+A read takes no simulated time, so both readers see the same moment. If ``check jobs`` waits for a service check to run
+again, the time passes only in a copy of the cluster.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, NamedTuple, cast
 from unittest.mock import patch
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.cli.check.jobs.checks import CheckReader
 from nomad_exporter.cli.check.jobs.reads import READ_SECONDS, JobReader, JobsRead
 from nomad_exporter.cli.check.jobs.regions import Access
+from nomad_exporter.config.checks import ChecksConfig
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import Checks, read_checks
+from nomad_exporter.jobs.checks.summary import sum_checks
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read import topics
@@ -26,6 +33,7 @@ from nomad_exporter.nomad.session import Session
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.cluster import Cluster
 from tests.support import fleets
+from tests.support.clusters import copied
 from tests.support.sim_requests import respond
 
 SERVER = "s1.global"
@@ -53,6 +61,7 @@ class Readers:
         self._api = NomadApi(cluster)
         self._version = cluster.world.agents[SERVER].setup.version.build
         self._jobs: Jobs | None = None
+        self._checks: Checks | None = None
         self._judged: JudgedJobs | None = None
 
     def read_as_exporter(self) -> Findings:
@@ -65,6 +74,12 @@ class Readers:
             jobs = read_jobs(self._session(), options, self._jobs)
         assert isinstance(jobs, Jobs), jobs
         self._jobs = jobs
+        # The exporter asks about each allocation in every second read of checks, and so as often as it reads jobs.
+        check_options = CheckOptions(jobs=options, wants_nomad=True, refresh_seconds=0.0)
+        checks = read_checks(self._session(), check_options, self._checks)
+        assert isinstance(checks, Checks), checks
+        self._checks = checks
+        jobs = replace(jobs, checks=sum_checks(checks).region)
         self._judged = judge_jobs((), jobs, self._judged, self._clock().wall)
         return _findings(self._judged)
 
@@ -74,7 +89,18 @@ class Readers:
         access = Access(RegionKey("", "global"), [fleets.cluster(1)["s1"]])
         read = reader.read(access, None, self._clock() + READ_SECONDS)
         assert isinstance(read, JobsRead), read
+        read = Readers(copied(self._api.cluster)).add_checks(read)
         return _findings(judge_jobs((), read.jobs, None, self._clock().wall))
+
+    def add_checks(self, read: JobsRead) -> JobsRead:
+        """Return a read with the results that ``check jobs`` finds. Time passes while it waits for a second run."""
+
+        def sleep(seconds: float) -> None:
+            # The clients run their checks again, but no event takes place, so the jobs stay as they were read.
+            self._api.cluster.world.now += seconds
+
+        reader = CheckReader(ChecksConfig(nomad=True), lambda _: cast(Any, self), self._clock, sleep)
+        return reader.add_to(read, self._clock() + READ_SECONDS)
 
     def get(self, path: str, *_limits: object, **_options: object) -> Reply:
         """Stand in for the transport to the server."""

@@ -57,6 +57,9 @@ REGRESSIONS = {
     "system job with one client lost and one drained": History(
         clients=2, steps=(Step("kill", "c1", wait=20), Step("drain", "c2"))
     ),
+    "checks that fail, and pass after a restore": History(
+        clients=1, steps=(Step("wait", wait=70), Step("fail-checks", wait=70), Step("restore-snapshot"))
+    ),
     "loop whose failed allocations are collected": History(
         clients=1, steps=(Step("crash-loop", wait=20), Step("heal", wait=45), Step("collect-garbage"))
     ),
