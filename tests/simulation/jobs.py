@@ -1,8 +1,9 @@
-"""A cluster with jobs and ACLs in simulated time, and any number of exporters with different tokens that watch it."""
+"""A cluster with jobs in simulated time, and any number of exporters with different tokens that watch it."""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
@@ -16,6 +17,7 @@ from tests.simulation.exporter import respond, simulated_runtime
 from tests.simulation.history import History
 from tests.simulation.loop import Loop
 from tests.simulation.machines import address_of, own_cluster
+from tests.simulation.transport import Answer
 from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
 
@@ -32,7 +34,9 @@ READ_SECONDS = 35.0
 class Watcher:
     """A running exporter, as its pages show it."""
 
-    def __init__(self, exporter: Exporter, loop: Loop) -> None:
+    def __init__(self, exporter: Exporter, loop: Loop, answers: Sequence[Answer]) -> None:
+        self.answers = answers
+        """All that the agents have answered to this exporter so far."""
         self._exporter = exporter
         self._loop = loop
 
@@ -59,8 +63,8 @@ class Watcher:
 class ClusterWithJobs:
     """Three servers and two clients that run the standard jobs. The files of the exporters are in ``folder``."""
 
-    def __init__(self, folder: Path) -> None:
-        history = History(clients=2, has_acl=True)
+    def __init__(self, folder: Path, *, has_acl: bool = True) -> None:
+        history = History(clients=2, has_acl=has_acl)
         self.cluster = own_cluster(history)
         self._folder = folder
         self._datacenter = Datacenter(history, self.cluster)
@@ -78,9 +82,11 @@ class ClusterWithJobs:
         seed = {"address": f"http://{address_of(self._datacenter.servers()[0].setup)}", "allow": NARROW_ALLOW}
         (folder / "config.yml").write_text(json.dumps({"defaults": defaults, "discover": [seed], "poll": poll}))
         config = load_file(folder / "config.yml")
-        exporter = Exporter(config, lambda: config, runtime=simulated_runtime(self._loop, self._datacenter))
+        answers: list[Answer] = []
+        runtime = simulated_runtime(self._loop, self._datacenter, on_answer=answers.append)
+        exporter = Exporter(config, lambda: config, runtime=runtime)
         exporter.start()
-        return Watcher(exporter, self._loop)
+        return Watcher(exporter, self._loop, answers)
 
     def set_policy(self, token: str, capabilities: frozenset[str]) -> None:
         """Give a token other capabilities. No time passes."""

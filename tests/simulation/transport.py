@@ -37,6 +37,8 @@ class Answer(NamedTuple):
     path: str
     status: int
     process: Process
+    token: str
+    """The token of the request; empty if it had none."""
 
 
 class SimulatedTransport:
@@ -140,7 +142,8 @@ class SimulatedTransport:
                 return _RESET
             reply = self._handle(current, request)
         self._idle = process
-        self._on_answer(Answer(self.agent.name, self.agent.address.host_port, request.path, reply.status, process))
+        address = self.agent.address.host_port
+        self._on_answer(Answer(self.agent.name, address, request.path, reply.status, process, request.token))
         headers = {name.lower().encode(): value.encode() for name, value in reply.headers.items()}
         return Reply(reply.status, reply.body, headers)
 
