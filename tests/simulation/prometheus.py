@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 
+import yaml
+
 from tests.simulation.datacenter import Datacenter, NoListener
 from tests.support import sim_requests
 from tests.support.alertmanager import Labels
@@ -93,7 +95,14 @@ class SimulatedPrometheus:
         for file, rules in zip(rule_files, self._rules, strict=True):
             file.write_text(rules)
         file = folder / "test.yml"
-        content = {"rule_files": [str(each) for each in rule_files], "evaluation_interval": "1m", "tests": [test]}
+        # Without an order, promtool evaluates the groups in a random one, and an alert may see the previous minute.
+        order = [group["name"] for rules in self._rules for group in yaml.safe_load(rules)["groups"]]
+        content = {
+            "rule_files": [str(each) for each in rule_files],
+            "evaluation_interval": "1m",
+            "group_eval_order": order,
+            "tests": [test],
+        }
         file.write_text(json.dumps(content))
         done = promtool_test_rules(file)
         output = done.stdout + done.stderr
