@@ -127,7 +127,7 @@ COURSES = [
     case(
         "exporter that restarts without the results of failing checks resolves nothing for 15 minutes",
         course(CHECKS_FAIL, NO_EXPORTER.lasting(1), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
-        {**always(DOWN, 5, 21), 28: {}},
+        {**always(DOWN, 5, 21), 28: one("JobsIncomplete")},
     ),
     case(
         "unknown checks of other jobs do not keep an alert",

@@ -29,7 +29,7 @@ TOKEN = "11111111-70ce-4aaa-bbbb-0123456789ab"
 JOBS_TOKEN = "22222222-70ce-4aaa-bbbb-0123456789ab"
 RENEWED_TOKEN = "33333333-70ce-4aaa-bbbb-0123456789ab"
 
-JOB_PATHS = ("/v1/job", "/v1/deployments", "/v1/evaluations", "/v1/allocations")
+JOB_PATHS = ("/v1/job", "/v1/deployments", "/v1/evaluations", "/v1/allocations", "/v1/allocation/")
 
 
 class Received(NamedTuple):

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.nomad.consul_failures import CONSUL_REMEDIES
+from nomad_exporter.nomad.failures import FailureReason
 from tests.support.agents import free_port
 from tests.support.exporter import environment
 from tests.support.real_tools import require_tool
@@ -90,9 +92,10 @@ def rules_of(policy: str) -> str:
 
 
 def test_printed_policies_are_those_of_the_repository() -> None:
-    printed = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
+    *printed, for_consul = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
 
     assert printed == [rules_of("policy.hcl"), rules_of("jobs-policy.hcl")]
+    assert " and ".join(for_consul.splitlines()) in CONSUL_REMEDIES[FailureReason.UNAUTHORIZED]
 
 
 def test_policy_of_the_token_that_clients_receive_reveals_no_specification() -> None:

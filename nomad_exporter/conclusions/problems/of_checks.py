@@ -30,7 +30,7 @@ def _of_region(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
         yield Problem(
             kind=Kind.CHECKS_UNKNOWN,
             region=region,
-            message=f"Services may not answer, because {unknown.cause}.{affected}",
+            message=f"It is unknown whether services answer, because {unknown.cause}.{affected}",
             details=f"{unknown.failure.detail}." if unknown.failure else "",
             remedy=unknown.remedy,
             reason=unknown.failure.reason if unknown.failure else None,

@@ -21,6 +21,7 @@ from nomad_exporter.jobs.read.session import has_time_for_single
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import Request, Session
+from nomad_exporter.nomad.statuses import classify_status
 
 MAX_REQUESTS = 500
 """How many allocations one read asks about. A request costs a server about 1.4 ms of CPU."""
@@ -44,7 +45,9 @@ _DENIAL_REMEDY = (
     "to validate the token."
 )
 
-_NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks", remedy=_CLIENT_REMEDY)
+_NO_RESULTS = Failure(FailureReason.DECODE, "no results for an allocation that has checks")
+
+_NOT_CONNECTED = Failure(FailureReason.STATUS, "not connected to the servers", status=404)
 
 
 def ask_clients(
@@ -144,10 +147,10 @@ def _blame_client(failure: Failure, client: str) -> Failure:
     return failure
 
 
-def _request(target: Target) -> Request[Sighting | None]:
+def _request(target: Target) -> Request[Sighting | Failure | None]:
     allocation = target.allocation
     path = f"/v1/client/allocation/{escape(allocation.id)}/checks?namespace={escape(allocation.namespace)}"
-    return Request(path, _decode)
+    return Request(path, _decode, statuses=(200, 404))
 
 
 class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
@@ -161,8 +164,10 @@ class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
 _BODY = Decoder(dict[Name, _Check] | None)
 
 
-def _decode(reply: Reply) -> Sighting | None:
+def _decode(reply: Reply) -> Sighting | Failure | None:
     """Return the sighting, or None if the client has no results."""
+    if reply.status == 404:
+        return _NOT_CONNECTED if b"No path to node" in reply.body else classify_status(reply)
     # Nomad gives the mode "readiness" to a check with on_update = "ignore".
     checks = {id_: check for id_, check in (_BODY.decode(reply.body) or {}).items() if check.mode != "readiness"}
     if not checks:

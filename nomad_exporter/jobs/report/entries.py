@@ -28,10 +28,10 @@ _IDLE_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, submit the job again as it sho
 _DRAINED_REMEDY = Remedy(f"{_IF_INTENDED} Otherwise, make its clients eligible again.")
 
 _GAPS: Mapping[GapReason, str] = {
-    GapReason.NOT_MONITORED: "are not monitored",
-    GapReason.UNREAD: "have not been fully read",
-    GapReason.OUTDATED: "are outdated",
-    GapReason.CHECKS_UNKNOWN: "may have services that do not answer",
+    GapReason.NOT_MONITORED: "The jobs of {region} are not monitored: {cause}.",
+    GapReason.UNREAD: "The jobs of {region} have not been fully read: {cause}.",
+    GapReason.OUTDATED: "The jobs of {region} are outdated: {cause}.",
+    GapReason.CHECKS_UNKNOWN: "In {region}, {cause}.",
 }
 
 
@@ -64,12 +64,12 @@ def job_labels(placed: PlacedJob) -> Mapping[str, str]:
 
 
 def gap_report(region: RegionKey, gap: JobsGap) -> Report:
-    """Return the report on a region whose jobs have no verdicts."""
+    """Return the report on a region whose jobs have no verdicts, or have service checks with unknown results."""
     return Report(
         name=region.full_name,
         state=CheckState.UNKNOWN,
         reason=gap.reason,
-        message=f"The jobs of {region.full_name} {_GAPS[gap.reason]}: {gap.cause}.",
+        message=_GAPS[gap.reason].format(region=region.full_name, cause=gap.cause),
         remedy=gap.remedy,
         labels=region_labels(region),
     )

@@ -32,7 +32,7 @@ def test_real_answer(server, answer, failed, is_passing):
 @pytest.mark.parametrize(
     ("reply", "detail"),
     [
-        (recorded("nomad-2.0.5/client-dead"), "HTTP 404"),
+        (recorded("nomad-2.0.5/client-dead"), "not connected to the servers"),
         (recorded("nomad-2.0.5/unknown-allocation"), "HTTP 404"),
         (recorded("nomad-2.0.5/client-frozen"), "HTTP 500"),
         (recorded("nomad-2.0.5/forbidden"), "HTTP 403: token rejected, or without permission"),
