@@ -20,6 +20,8 @@ QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.rows for query in 
 
 TILES = [f"{CONDITIONS[condition].text} / A" for condition in Condition]
 UNMONITORED = "Regions not monitored / A"
+CHECK_FAILS = "State of all jobs / E"
+CHECK_UNKNOWN = "State of all jobs / F"
 
 REGION = 'nomad_cluster="prod", nomad_region="global"'
 WEB = f'{REGION}, nomad_namespace="shop", nomad_job="web"'
@@ -74,6 +76,43 @@ def test_exporter_that_has_not_read_a_job_adds_nothing(expect: Expect) -> None:
         view("a", "running", "ok", 3) | view("b", "unread", "unknown", 3),
         {**tiles("OK"), "State of all jobs / A": {f'{{{WEB}, state="running"}}': RANKS[Condition.OK]}},
     )
+
+
+def checks(instance: str, group: str, *, failing: int, unknown: int) -> dict[str, int]:
+    """Return what one exporter says about the service checks of a task group."""
+    labels = f'{WEB}, instance="{instance}", task_group="{group}"'
+    return {
+        f"nomad_job_allocations_failing_checks{{{labels}}}": failing,
+        f"nomad_job_allocations_unknown_checks{{{labels}}}": unknown,
+    }
+
+
+def test_checks_of_all_task_groups_count_as_the_exporter_that_knows_them_reports(expect: Expect) -> None:
+    expect(
+        view("a", "checks_failing", "degraded", 3)
+        | checks("a", "app", failing=2, unknown=0)
+        | checks("a", "cache", failing=1, unknown=1)
+        | checks("b", "app", failing=0, unknown=3)
+        | checks("b", "cache", failing=1, unknown=1),
+        {
+            **tiles("Degraded"),
+            "State of all jobs / A": {f'{{{WEB}, state="checks_failing"}}': RANKS[Condition.DEGRADED]},
+            CHECK_FAILS: {f"{{{WEB}}}": 3},
+            CHECK_UNKNOWN: {f"{{{WEB}}}": 1},
+        },
+    )
+
+
+def test_job_without_monitored_checks_has_no_count_of_checks(expect: Expect) -> None:
+    expect(view("a", "running", "ok", 3), {CHECK_FAILS: {}, CHECK_UNKNOWN: {}})
+
+
+def test_unknown_checks_do_not_prove_that_no_job_is_down(tmp_path: Path) -> None:
+    [down] = [query.expr for query in queries() if query.title == "Nomad / Jobs / Down / A"]
+    problem = {f'nomad_problem_start_timestamp_seconds{{{REGION}, kind="checks_unknown"}}': 60}
+    partly_unknown = {"{}": -1}
+
+    assert_results(view("a", "running", "ok", 3) | problem, {down: partly_unknown}, tmp_path)
 
 
 def test_unread_jobs_do_not_prove_that_no_job_is_down(expect: Expect) -> None:

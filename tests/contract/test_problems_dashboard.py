@@ -120,6 +120,10 @@ def test_exporter_that_is_cut_off_blames_nobody(expect):
     expect(FLEET, HEALTHY | NEW_EXPORTER | seen | cut_off, [{"summary": "No problem was found"}])
 
 
+def test_jobs_have_a_row_for_unknown_service_checks(expect):
+    expect(JOBS, HEALTHY | NEW_EXPORTER | problem("checks_unknown", "monitoring"), [{"problem": "checks_unknown"}])
+
+
 def test_jobs_have_only_the_shared_faults_that_affect_jobs(expect):
     series = (
         of_job("web", "job_down", "clients")

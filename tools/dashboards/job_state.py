@@ -8,7 +8,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.jobs.judge.states import Condition
 from tools.dashboards.board import Row
-from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
+from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile
@@ -48,10 +48,12 @@ COUNT_UNMONITORED = f"count({UNMONITORED_REGIONS})\nor 0 * group(nomad_cluster_j
 
 TILES = [
     count_tile(
-        Condition.DOWN, "Jobs with a task group that should run, and has no allocation that runs steadily or starts."
+        Condition.DOWN,
+        "Jobs with a task group that should run, and has no allocation that runs steadily or starts, "
+        "or whose running allocations all fail a service check.",
     ),
     count_tile(Condition.STARTING, "Jobs with a task group that runs nowhere, but has a starting allocation."),
-    count_tile(Condition.DEGRADED, "Jobs that run, but with fewer allocations than they should."),
+    count_tile(Condition.DEGRADED, "Jobs that run, but lack allocations or have some that fail a service check."),
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),
     tile(
         "Unknown",
@@ -62,7 +64,7 @@ TILES = [
     ),
     tile(
         "OK",
-        "Jobs without a known fault, including stopped jobs. Service checks are not monitored.",
+        "Jobs without a known fault, including stopped jobs. Service checks count only where they are monitored.",
         jobs.count_jobs(f"{STATE} == {RANKS[Condition.OK]}"),
         needs=needs.JOBS,
         width=3,
@@ -78,9 +80,12 @@ TILES = [
 
 # Tables of jobs
 
+ANY_IS_UNKNOWN: Steps = {BELOW: Color.GOOD, 1: Color.UNKNOWN}
+
 ALL_JOBS = table(
     "State of all jobs",
-    "docs/jobs.md explains each state. Only services have a wanted count. Runs count under their parent.",
+    "docs/jobs.md explains each state. Only services have a wanted count. Runs count under their parent. "
+    "The last two columns count running allocations, and are empty unless the job has monitored service checks.",
     [
         Value("Condition", f"{STATE}\n{OR_UNMONITORED}", states=CONDITIONS),
         *JOB_COLUMNS,
@@ -88,6 +93,8 @@ ALL_JOBS = table(
         Value("Running", jobs.allocations("running", merge="min")),
         Value("Wanted", jobs.allocations("wanted")),
         Value("Queued", jobs.allocations("queued")),
+        Value("Check fails", jobs.allocations("failing_checks"), steps=NONE_IS_GOOD),
+        Value("Check unknown", jobs.allocations("unknown_checks", merge="min"), steps=ANY_IS_UNKNOWN),
     ],
     sort=["Condition"],
     needs=needs.JOBS,
@@ -174,7 +181,8 @@ UNMONITORED_LINE = "regions not monitored"
 GRAPHS = [
     graph(
         "Allocations of services",
-        "Running allocations against those that should run, without canaries. Only monitored regions count.",
+        "Running allocations against those that should run, without canaries. Only monitored regions count. "
+        "An allocation that fails a service check counts as running.",
         {
             "running": total("nomad_job_allocations_running and nomad_job_allocations_wanted"),
             "wanted": total("nomad_job_allocations_wanted"),

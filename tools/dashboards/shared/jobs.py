@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
+from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.jobs.judge.states import Condition
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
@@ -59,7 +60,12 @@ UNMONITORED_REGIONS = f"({ALL_CLUSTERS}\nunless on ({CLUSTER}) nomad_cluster_job
 OR_UNMONITORED = f"or {RANKS[NOT_MONITORED]} * {UNMONITORED_REGIONS}"
 """Adds a row for each such region to a table, which would otherwise look as if all were well."""
 
-GAPS = f"{UNMONITORED_REGIONS}\nor {UNREAD}"
+_WITH_UNKNOWN_CHECKS = (
+    f'group by ({CLUSTER}) (nomad_problem_start_timestamp_seconds{{kind="{Kind.CHECKS_UNKNOWN.label}"}})'
+)
+"""The regions in which service checks are monitored, but some of their results are unknown."""
+
+GAPS = f"{UNMONITORED_REGIONS}\nor {UNREAD}\nor {_WITH_UNKNOWN_CHECKS}"
 """The regions and jobs in which a problem would go unnoticed."""
 
 EVIDENCE = f"(group({JUDGED}) or sum(nomad_cluster_jobs) == 0)"
@@ -83,7 +89,8 @@ def jobs_down_tile() -> Builder[Panel]:
     """Return the number of ``DOWN_JOBS``, with a link to the dashboard Jobs."""
     return problem_tile(
         "Jobs down",
-        "Jobs with a task group that should run and runs nowhere, even if an allocation is starting.",
+        "Jobs with a task group that should run and runs nowhere, even if an allocation is starting, "
+        "or whose running allocations all fail a service check.",
         count_jobs(DOWN_JOBS),
         gaps=GAPS,
         steps=ANY_IS_BAD,

@@ -214,7 +214,7 @@ def job_problems_table() -> Builder[Panel]:
     """Return a table of the problems of the selected jobs, and of the shared faults from which jobs suffer."""
     relevant = (
         _OF_JOBS,
-        _of_kinds(*OUTAGES, Kind.JOBS_UNREAD, Kind.JOBS_INCOMPLETE),
+        _of_kinds(*OUTAGES, Kind.JOBS_UNREAD, Kind.JOBS_INCOMPLETE, Kind.CHECKS_UNKNOWN),
         _problems('nomad_fault=~"capacity|scheduler"'),
         f"""({_problems('nomad_fault=~"clients|drivers"')} and on ({_FAULT}) {_OF_JOBS})""",
     )
