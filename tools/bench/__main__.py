@@ -21,7 +21,7 @@ import trustme
 
 from tests.support import dashboards
 from tools import rules
-from tools.bench import broken_jobs, fleet, job_cost, panel_cost, rule_cost, rule_series, serving
+from tools.bench import broken_jobs, check_cost, fleet, job_cost, panel_cost, rule_cost, rule_series, serving
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
@@ -116,6 +116,14 @@ def measure_job_probes(sizes: Sequence[int], repeats: int) -> Table:
 def measure_broken_jobs(size: int, repeats: int) -> Table:
     """Measure an exporter whose jobs are at rest, and the same exporter after a tenth of them has broken at once."""
     return repeat_together(partial(broken_jobs.measure, SERVER, size, size // 10), repeats)
+
+
+def measure_checks(sizes: Sequence[int], repeats: int) -> Table:
+    """Measure exporters that read the service checks of so many allocations, from each provider."""
+    table: dict[str, Sequence[Figures]] = {}
+    for size in sizes:
+        table |= repeat_together(partial(check_cost.measure, SERVER, size), repeats)
+    return table
 
 
 def measure_rules(size: int, repeats: int, other: Path | None) -> Table:
@@ -267,7 +275,12 @@ def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
         "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
         "Probes with jobs": measure_job_probes(arguments.jobs, arguments.repeats),
         "Broken jobs": measure_broken_jobs(max(arguments.jobs), arguments.repeats),
+        **_measure_check_tables(arguments),
     }
+
+
+def _measure_check_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    return {"Service checks": measure_checks(arguments.allocations, arguments.repeats)}
 
 
 def _measure_rule_tables(arguments: argparse.Namespace) -> dict[str, Table]:
@@ -285,6 +298,8 @@ def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
 def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     if arguments.only_jobs:
         return _measure_job_tables(arguments)
+    if arguments.only_checks:
+        return _measure_check_tables(arguments)
     if arguments.only_rules:
         return _measure_rule_tables(arguments)
     if arguments.only_panels:
@@ -304,9 +319,13 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
+    parser.add_argument(
+        "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
+    )
     parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
     only = parser.add_mutually_exclusive_group()
     only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
+    only.add_argument("--only-checks", action="store_true", help="measure only the table about service checks")
     only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")
     only.add_argument("--only-panels", action="store_true", help="measure only the table about dashboards")
     parser.add_argument("--other", type=_build, help="folder with another build of the package nomad_exporter")

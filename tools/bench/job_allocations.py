@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator, Sequence
+from functools import cache
 from typing import Any
 
 from tools.bench.job_bodies import format_time, random_id
-from tools.bench.job_model import NANOSECONDS, SYSTEM_NODES, Job, Kind, Loop, Task
+from tools.bench.job_model import NANOSECONDS, Job, Kind, Loop, Task
 from tools.bench.nodes import node_id, node_name
 
 Body = dict[str, Any]
@@ -22,8 +23,6 @@ _DESCRIPTIONS = {
     "failed": "Failed tasks",
 }
 _TRANSITIONS = ("ForceReschedule", "Migrate", "MigrateDisablePlacement", "NoShutdownDelay", "Reschedule")
-
-_NODES = [{"NodeID": node_id(number), "NodeName": node_name(number)} for number in range(SYSTEM_NODES)]
 
 _EMPTY_EVENT: Body = {
     "Details": {},
@@ -73,7 +72,7 @@ def _statuses(job: Job) -> Sequence[str]:
 
 def _allocation(job: Job, group: str, position: int, status: str) -> Body:
     name = f"{job.id}.{group}[{position}]"
-    node = _NODES[(job.create_index + position) % len(_NODES)]
+    node = _node((job.create_index + position) % job.nodes)
     started = job.submit_time + position * job.create_index
     health = {"Canary": False, "Healthy": True, "ModifyIndex": job.modify_index + 2, "Timestamp": format_time(started)}
     return {
@@ -87,10 +86,10 @@ def _allocation(job: Job, group: str, position: int, status: str) -> Body:
         "DesiredTransition": dict.fromkeys(_TRANSITIONS),
         "EvalID": random_id(job.id),
         "FollowupEvalID": random_id(f"after {name}") if status == "failed" else "",
-        "ID": random_id(name),
+        "ID": random_id(f"{name} {job.version}"),
         "JobID": job.id,
         "JobType": job.type,
-        "JobVersion": 0,
+        "JobVersion": job.version,
         "ModifyIndex": job.loop.index if job.loop else job.modify_index + 2,
         "ModifyTime": job.loop.last_crash - position * job.create_index if job.loop else started,
         "Name": name,
@@ -103,6 +102,11 @@ def _allocation(job: Job, group: str, position: int, status: str) -> Body:
         "TaskGroup": group,
         "TaskStates": None,
     }
+
+
+@cache
+def _node(number: int) -> Body:
+    return {"NodeID": node_id(number), "NodeName": node_name(number)}
 
 
 def _task_states(job: Job, position: int, allocation: Body) -> dict[str, Body]:

@@ -131,7 +131,7 @@ def deployment(job: Job) -> dict[str, Any]:
         "JobID": job.id,
         "JobModifyIndex": job.modify_index,
         "JobSpecModifyIndex": job.modify_index,
-        "JobVersion": 0,
+        "JobVersion": job.version,
         "ModifyIndex": job.modify_index + 6,
         "ModifyTime": job.submit_time + job.create_index,
         "Namespace": job.namespace,

@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 
 from tests.support.exporter import Exporter, running
 from tools.bench.fleet import on_core
+from tools.bench.jobs import JobsAPI
 from tools.bench.jobs_server import JobsServer
 from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds, percentile, probing
 
@@ -33,7 +34,7 @@ SCRAPES = 4
 
 PROBED_READS = 2
 
-_SCRAPE_HEADERS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
+SCRAPE_HEADERS = {"Accept": "application/openmetrics-text;version=1.0.0", "Accept-Encoding": "gzip"}
 
 
 @dataclass(frozen=True)
@@ -66,7 +67,7 @@ class Setup:
 
     def scrape(self) -> bytes:
         """Scrape as Prometheus does, and return the compressed body."""
-        self.connection.request("GET", "/metrics", headers=_SCRAPE_HEADERS)
+        self.connection.request("GET", "/metrics", headers=SCRAPE_HEADERS)
         return self.connection.getresponse().read()
 
     def has_read_all_jobs(self) -> bool:
@@ -86,7 +87,7 @@ class Setup:
 def _started(recording: str, load: Load) -> Iterator[Setup]:
     """Run a setup with ``SHORT_INTERVAL`` within the block, which begins when all jobs have been read."""
     with ExitStack() as stack:
-        server = JobsServer(recording, load.jobs, load.changes_per_second)
+        server = JobsServer(recording, JobsAPI(load.jobs, time.time()), load.changes_per_second)
         stack.enter_context(server.running())
         config = Path(stack.enter_context(TemporaryDirectory()), "config.yml")
         _write_config(config, load, SHORT_INTERVAL)

@@ -91,6 +91,10 @@ class Job:
     """The runs of a periodic or parameterized job, which have all ended except for the ``queued_launches``."""
     queued_launches: int = 0
     loop: Loop | None = None
+    version: int = 0
+    """Each version has allocations of its own."""
+    nodes: int = SYSTEM_NODES
+    """The number of clients on which the job can run."""
 
     @property
     def key(self) -> tuple[str, str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from urllib.parse import parse_qsl, unquote
 
@@ -22,12 +22,15 @@ Query = Mapping[str, str]
 
 
 class JobsAPI:
-    """What a server answers about ``size`` jobs, to a token with all capabilities. ``now`` is a Unix timestamp."""
+    """What a server answers about ``size`` jobs, to a token with all capabilities. ``now`` is a Unix timestamp.
 
-    def __init__(self, size: int, now: float) -> None:
+    ``make`` returns the job with a given number. No job has service checks.
+    """
+
+    def __init__(self, size: int, now: float, make: Callable[[int, float], Job] = make_job) -> None:
         self._jobs: dict[tuple[str, str], Job] = {}
         self._list_items: dict[tuple[str, str], bytes] = {}
-        jobs = [make_job(number, now) for number in range(size)]
+        jobs = [make(number, now) for number in range(size)]
         runs = [last_run(job) for job in jobs if job.kind is Kind.PERIODIC]
         for job in jobs + runs:
             self._put(job)
@@ -77,6 +80,8 @@ class JobsAPI:
         """Return the body of the response to ``GET target``. Raise LookupError for an unknown target."""
         path, _, query_text = target.partition("?")
         query = dict(parse_qsl(query_text))
+        if path == "/v1/allocations" and "Checks" in query.get("filter", ""):
+            return self._allocations_with_checks(query)
         if path == "/v1/jobs":
             return b"[%b]" % b",".join(self._list_items[job.key] for job in self._listed_jobs(query))
         lists = {
@@ -85,18 +90,18 @@ class JobsAPI:
             "/v1/evaluations": self._evaluations,
         }
         if path in lists:
-            return _encode(lists[path](query))
+            return encode(lists[path](query))
         found = re.fullmatch(r"/v1/job/([^/]+)(|/scale|/allocations)", path)
         if found is None:
             raise LookupError(f"unknown target {target}")
         job = self._jobs[query["namespace"], unquote(found[1])]
         if found[2] == "/allocations":
-            return _encode(list(allocations(job, has_tasks=True)))
-        return _encode(job_bodies.scale(job) if found[2] else job_bodies.specification(job))
+            return encode(list(allocations(job, has_tasks=True)))
+        return encode(job_bodies.scale(job) if found[2] else job_bodies.specification(job))
 
     def _put(self, job: Job) -> None:
         self._jobs[job.key] = job
-        self._list_items[job.key] = _encode(job_bodies.list_item(job))
+        self._list_items[job.key] = encode(job_bodies.list_item(job))
 
     def _write(self, *lists: str) -> int:
         """Return the index of a new Raft entry that changes these lists."""
@@ -125,6 +130,9 @@ class JobsAPI:
         looping = [job for job in self._jobs.values() if job.loop]
         return [allocation for job in looping for allocation in allocations(job, has_tasks=False)]
 
+    def _allocations_with_checks(self, _query: Query) -> bytes:
+        return b"[]"
+
     def _evaluations(self, query: Query) -> list[object]:
         if "prefix" in query or query.get("status") == "pending":
             return []  # The scheduler keeps up.
@@ -146,5 +154,6 @@ def _matches(job: Job, expression: str) -> bool:
     }[expression]
 
 
-def _encode(value: object) -> bytes:
+def encode(value: object) -> bytes:
+    """Return JSON without white space, as Nomad and Consul send it."""
     return json.dumps(value, separators=(",", ":")).encode()

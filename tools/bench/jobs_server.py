@@ -9,6 +9,7 @@ import time
 from dataclasses import dataclass
 from email.utils import formatdate
 
+from nomad_exporter.base.clock import Clock, now
 from tests.support.recordings import situation
 from tools.bench.jobs import JobsAPI
 from tools.bench.server import GZIP_LEVEL, Server, format_response
@@ -29,25 +30,34 @@ class Read:
 
 
 class JobsServer(Server):
-    """A server with ``size`` jobs and no nodes. ``sent_bytes`` counts all its responses, headers included."""
+    """A server with the jobs of ``api`` and no nodes. ``clock`` decides when the jobs change.
 
-    def __init__(self, recording: str, size: int, changes_per_second: int) -> None:
+    ``requests`` and ``sent_bytes`` count all its responses, headers included.
+    """
+
+    def __init__(self, recording: str, api: JobsAPI, changes_per_second: float, clock: Clock = now) -> None:
         super().__init__()
+        self.requests = 0
         self.sent_bytes = 0
         self.looping_jobs = 0
         """So many jobs crash before each read."""
         self.newest_read = Read(time.monotonic())
         self._new_read = threading.Condition()
         self._lock = threading.Lock()
-        self._api = JobsAPI(size, time.time())
-        self._changes_per_second = changes_per_second
-        self._began = time.monotonic()
+        self._api = api
+        self._clock = clock
+        self.begin_changes(changes_per_second)
         # Nomad sends no white space, but the recordings have some.
         self._recorded = {
             target: json.dumps(json.loads(answer.body), separators=(",", ":")).encode()
             for target, answer in situation(recording).answers.items()
             if answer.status == 200
         }
+
+    def begin_changes(self, changes_per_second: float) -> None:
+        """Let the jobs change at this rate from now on. They must not have changed before."""
+        self._changes_per_second = changes_per_second
+        self._began = self._clock()
 
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``, with the headers that Nomad sends."""
@@ -63,6 +73,7 @@ class JobsServer(Server):
             headers["Content-Encoding"] = "gzip"
         response = format_response(body, headers)
         with self._lock:
+            self.requests += 1
             self.sent_bytes += len(response)
             if target.startswith(_ABOUT_JOBS):
                 self.newest_read.requests += 1
@@ -87,7 +98,7 @@ class JobsServer(Server):
         """Make the changes that are due, and return a body with its index."""
         if target.startswith("/v1/nodes"):
             return b"[]", 1
-        due = int((time.monotonic() - self._began) * self._changes_per_second)
+        due = int(self._clock().since(self._began) * self._changes_per_second)
         with self._lock:
             while self._api.changes < due:
                 self._api.change()
