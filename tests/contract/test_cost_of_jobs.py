@@ -13,15 +13,18 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.agents.snapshot import Reading
-from nomad_exporter.app.subjects import subjects
+from nomad_exporter.app.subjects import REFRESH_INTERVALS, subjects
+from nomad_exporter.jobs.checks.options import CheckOptions
+from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.judge.states import BROKEN, JobState
+from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
 from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
 from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.read.topics import SCALE_REFRESHES
 from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.metrics.compression import compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_regions
@@ -33,13 +36,16 @@ from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work
+from tools.bench.check_bodies import Provider
 from tools.bench.job_model import Kind, Task
 from tools.bench.jobs import JobsAPI
+from tools.bench.services import ServicesAPI
 
 RECORDED_ALLOCATIONS = Path(__file__).parent.parent / "job_recordings" / "2.0.5-allocations.json"
 
 REGION = RegionKey("default", "global")
 INTERVAL = 30.0
+CHECKS_INTERVAL = 15.0
 TIMEOUT = 10.0
 
 SMALL = 100
@@ -71,8 +77,8 @@ class Region:
     ``paths`` and ``bodies`` are those of the newest read.
     """
 
-    def __init__(self, size, version="2.0.5"):
-        self.api = JobsAPI(size, NOW.wall)
+    def __init__(self, size, version="2.0.5", make_api=JobsAPI):
+        self.api = make_api(size, NOW.wall)
         self.options = JobOptions(version=version)
         self.now = NOW
         self.read_began = NOW
@@ -85,12 +91,14 @@ class Region:
     def restart(self):
         """Forget all earlier reads."""
         self.store = RegionStore(render_listing)
-        (subject,) = (subject for subject in subjects(CONFIG) if subject.source is JOBS)
-        self.store.configure([replace(subject, is_enabled=True, clusters=frozenset({REGION.cluster}))])
+        self.store.configure(
+            replace(subject, is_enabled=True, clusters=frozenset({REGION.cluster}))
+            for subject in subjects(CONFIG, find_checks=self._find_checks)
+        )
 
     @property
     def entry(self):
-        (entry,) = self.store.fresh_entries(self.now)
+        (entry,) = (entry for entry in self.store.fresh_entries(self.now) if entry.listing.subject.source is JOBS)
         return entry
 
     @property
@@ -106,15 +114,30 @@ class Region:
         """Let one interval pass in which so many jobs change, and read, judge and render the jobs."""
         for _ in range(changes):
             self.api.change()
-        self.read_began += INTERVAL
+        self._read_after(INTERVAL, JOBS, read_jobs, self.options)
+
+    def read_checks(self, provider):
+        """Let one interval of checks pass, and read the checks of a provider. The store then judges the jobs again."""
+        options = CheckOptions(
+            jobs=self.options,
+            may_have_acls=False,
+            consul=self._send if provider is Provider.CONSUL else None,
+            refresh_seconds=CHECKS_INTERVAL * REFRESH_INTERVALS,
+        )
+        self._read_after(CHECKS_INTERVAL, CHECKS, read_checks, options)
+
+    def _read_after(self, seconds, source, read, options):
+        self.read_began += seconds
         self.now = self.read_began
         self.paths = []
         self.bodies = []
-        previous = self.store.get(REGION, JOBS)
-        jobs = read_jobs(
-            Session(self._send, lambda: self.now, TIMEOUT), self.options, previous.answer if previous else None
-        )
-        self.store.record(REGION, Reading(JOBS, jobs, self.now, 0.0), ANY_SERVER)
+        previous = self.store.get(REGION, source)
+        answer = read(Session(self._send, lambda: self.now, TIMEOUT), options, previous.answer if previous else None)
+        self.store.record(REGION, Reading(source, answer, self.now, 0.0), ANY_SERVER)
+
+    def _find_checks(self, region):
+        listing = self.store.get(region, CHECKS)
+        return listing.judgement.region if listing else RegionChecks()
 
     def scrape(self):
         return compress(render_regions([self.entry.rendered], Format.TEXT))
@@ -369,3 +392,56 @@ def test_reads_and_scrapes_leave_no_cycles_and_keep_no_earlier_read():
 
 def count_reads_in_memory():
     return sum(type(each) is Jobs for each in gc.get_objects())
+
+
+# Service checks
+
+
+def region_with_checks(allocations, provider):
+    """Return a region in which so many allocations pass their checks. Only its jobs have been read."""
+    return Region(allocations, make_api=lambda size, _now: ServicesAPI(size, provider, lambda: NOW))
+
+
+def unknown_allocations(region):
+    return region.entry.listing.judgement.tally.unknown_checks
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_ten_thousand_allocations_are_asked_about_in_turn_with_500_requests_in_a_read():
+    region = region_with_checks(10_000, Provider.NOMAD)
+    asked = set()
+
+    for _ in range(3):
+        region.read_checks(Provider.NOMAD)
+        forwarded = [path for path in region.paths if path.startswith("/v1/client/")]
+        assert len(forwarded) == 500
+        asked.update(forwarded)
+
+    assert len(asked) == 1500
+    assert unknown_allocations(region) == 10_000 - 1500
+
+
+def test_consul_costs_one_request_in_a_read_beside_the_index_of_allocations():
+    region = region_with_checks(LARGE, Provider.CONSUL)
+    region.read_checks(Provider.CONSUL)
+
+    region.read_checks(Provider.CONSUL)
+
+    assert [path.partition("?")[0] for path in region.paths] == ["/v1/allocations", "/v1/health/state/any"]
+    assert region.bodies[0] == b"[]"
+    assert unknown_allocations(region) == 0
+
+
+@pytest.mark.parametrize("provider", Provider)
+def test_no_job_is_judged_or_rendered_while_all_checks_keep_passing(provider):
+    region = region_with_checks(SMALL, provider)
+    region.read_checks(provider)
+    before = region.entry
+    assert unknown_allocations(region) == 0
+
+    for _ in range(2):  # Clients are asked in every second read.
+        region.read_checks(provider)
+
+    assert region.entry.listing.judgement.by_key is before.listing.judgement.by_key
+    assert region.entry.rendered is before.rendered
