@@ -166,6 +166,7 @@ drill-systemd:
 	tests/drills/systemd.sh
 
 # Incidents on real Nomad clusters on loopback; requires Prometheus, Alertmanager, and nomad on the PATH or in NOMAD.
+# The incidents with Consul need consul on the PATH or in CONSUL.
 # Options in ARGS, such as ARGS="--scenarios dead-client --save build/drill".
 drill-nomad: $(INSTALLED)
 	@$(BIN)/python -m tools.drill_nomad $(ARGS)

@@ -45,7 +45,7 @@ jobs:
   # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
   nomad:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 75
     strategy:
       fail-fast: false
       matrix:
@@ -53,7 +53,8 @@ jobs:
         part: [faults, normal-work]
         include:
           - part: normal-work
-            arguments: --scenarios normal-work --work-minutes 35 # long enough to reboot every agent
+            # These minutes are enough to reboot every agent.
+            arguments: --scenarios normal-work checks-without-acls --work-minutes 35
     container:
       image: python:3.11-bookworm
       options: --privileged --cgroupns=host # Nomad's clients create cgroups and mounts.
@@ -70,6 +71,14 @@ jobs:
           curl --fail --silent --show-error --retry 3 --remote-name-all "${release}_linux_amd64.zip" "${release}_SHA256SUMS"
           sha256sum --check --ignore-missing "nomad_${VERSION}_SHA256SUMS"
           unzip "nomad_${VERSION}_linux_amd64.zip" nomad -d /usr/local/bin
+      - name: Install Consul
+        if: ${{ matrix.nomad == '1.4.14' }} # Later releases of Nomad demand a newer Consul.
+        run: |
+          cd "$(mktemp --directory)"
+          release=https://releases.hashicorp.com/consul/1.7.3/consul_1.7.3
+          curl --fail --silent --show-error --retry 3 --remote-name-all "${release}_linux_amd64.zip" "${release}_SHA256SUMS"
+          sha256sum --check --ignore-missing consul_1.7.3_SHA256SUMS
+          unzip consul_1.7.3_linux_amd64.zip consul -d /usr/local/bin
       - name: Install Prometheus and Alertmanager
         run: |
           apt-get update --quiet

@@ -14,12 +14,15 @@ from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.read.troubles import Cause
 from tests.support.waiting import PATIENCE
 from tools.drill_nomad.__main__ import find_nomad
-from tools.drill_nomad.agents import Layout, Ports, client_config, server_config
+from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
+from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
 from tools.drill_nomad.alerts.monitoring import alertmanager_config
 from tools.drill_nomad.alerts.notifications import Alert, Notification, Told, find_misses, share_out
-from tools.drill_nomad.alerts.scenarios import JOBS
+from tools.drill_nomad.alerts.run import playable
+from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS, JOBS
 from tools.drill_nomad.alerts.table import Result, format_results
 from tools.drill_nomad.cluster import DrillError, reserved_ports
+from tools.drill_nomad.consul import consul_config
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.reports import Expected, Report, Sample, find_miss
 
@@ -56,8 +59,23 @@ def test_agents_stay_on_loopback_and_demand_a_token(config) -> None:
     assert config["acl"]["enabled"]
 
 
-def test_clients_look_for_no_cloud() -> None:
-    denied = CLIENT["client"]["options"]["fingerprint.denylist"].split(",")
+def test_usual_scenarios_have_acls() -> None:
+    assert all(scenario.has_acls for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))
+
+
+@pytest.mark.parametrize("machine", [CONSUL_SERVER, "shared"])
+def test_consul_stays_on_loopback_and_demands_a_token(machine: str) -> None:
+    config = consul_config(machine, LAYOUT, PORTS, token="")
+
+    assert all(ip_address(config[key]).is_loopback for key in ("bind_addr", "client_addr"))
+    assert config["disable_update_check"]
+    assert (config["acl"]["enabled"], config["acl"]["default_policy"]) == (True, "deny")
+
+
+@pytest.mark.parametrize("consul", [None, Path("consul")])
+def test_clients_look_for_no_cloud(consul: Path | None) -> None:
+    config = client_config("shared", LAYOUT._replace(consul=consul), PORTS, (2, 0))
+    denied = config["client"]["options"]["fingerprint.denylist"].split(",")
 
     assert {"env_aws", "env_gce", "env_azure", "env_digitalocean"} <= set(denied)
 
@@ -90,6 +108,27 @@ def test_missing_nomad_is_named(monkeypatch, tmp_path, variable: str, message: s
 
     with pytest.raises(DrillError, match=message):
         find_nomad()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("consul", "reason"),
+    [
+        ("", "no consul program is on the PATH"),
+        ("Consul v1.7.3", "Consul must be 1.8 or later for Nomad 2.0 (got 1.7)"),
+    ],
+)
+def test_incidents_with_consul_are_left_out_with_the_reason(monkeypatch, capsys, tmp_path, consul, reason) -> None:
+    for name, version in (("nomad", "Nomad v2.0.5"), ("consul", consul)):
+        (tmp_path / name).write_text(f"#!/bin/sh\necho {version}\n")
+        (tmp_path / name).chmod(0o755 if version else 0o644)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("CONSUL", raising=False)
+
+    [kept] = playable([DEAD_CONSUL, WITHOUT_ACLS], tmp_path / "nomad")
+
+    assert [incident.name for incident in kept.incidents] == ["nomad-all-fail", "nomad-one-fails"]
+    assert f"Left out: the incidents with Consul in dead-consul, because {reason}" in capsys.readouterr().out
 
 
 def test_incidents_expect_states_and_causes_that_exist() -> None:
@@ -138,6 +177,14 @@ def sent(at: float, text: str = "c1 is down", receiver: str = "tickets", *, is_f
 )
 def test_late_repeated_and_vague_notifications_are_misses(notifications, misses: list[str]) -> None:
     assert find_misses(Told({"tickets": ["c1"]}), notifications, began=0) == misses
+
+
+@pytest.mark.parametrize(("ends", "is_missed"), [([500], False), ([], True), ([200], True)])
+def test_missing_or_early_end_of_a_repaired_fault_is_a_miss(ends: list[float], is_missed: bool) -> None:
+    told = Told({"tickets": ["c1"]}, is_mended=True, mended_after=240)
+    notifications = [sent(60), *(sent(at, is_firing=False) for at in ends)]
+
+    assert bool(find_misses(told, notifications, began=0)) == is_missed
 
 
 def test_every_notification_belongs_to_an_incident() -> None:

@@ -1,6 +1,7 @@
 """Let incidents happen on real Nomad clusters, and check what the exporter reports and who is notified.
 
 The drill needs Linux, Prometheus, Alertmanager, and a nomad program on the PATH or in the variable NOMAD.
+The incidents with Consul are left out unless a consul program is on the PATH or in the variable CONSUL.
 The exit code is 1 if an expectation was missed, and 2 if the drill could not run.
 """
 
@@ -16,12 +17,13 @@ from pathlib import Path
 
 from tools.drill_nomad import results
 from tools.drill_nomad.agents import Layout, Version
+from tools.drill_nomad.alerts import run
+from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, WITHOUT_ACLS
 from tools.drill_nomad.alerts.monitoring import find_programs
 from tools.drill_nomad.alerts.normal_work import NORMAL_WORK, normal_work
-from tools.drill_nomad.alerts.run import Options, play_side_by_side
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS
 from tools.drill_nomad.cluster import DrillError, running_cluster, version_of
-from tools.drill_nomad.drill import exporter_flags, run_drill
+from tools.drill_nomad.drill import run_drill
 from tools.drill_nomad.incident import Incident
 from tools.drill_nomad.incidents import INCIDENTS
 from tools.drill_nomad.leftovers import STOP_SIGNALS
@@ -73,7 +75,7 @@ def drill_reports(program: Path, incidents: Sequence[Incident], evidence: Path |
     print(f"Playing {len(incidents)} incidents on {program}. The results take up to seven minutes.\n")
     print(results.HEADER, flush=True)
     with running_cluster(program, Layout(clients)) as cluster:
-        plays, watches = run_drill(cluster, exporter_flags(cluster), incidents, on_end)
+        plays, watches = run_drill(cluster, [*cluster.exporter_flags, "--poll.nomad-checks"], incidents, on_end)
         if evidence:
             results.save_logs(watches, sorted(cluster.folder.glob("*.log")), evidence)
 
@@ -91,32 +93,39 @@ def drill(arguments: argparse.Namespace) -> bool:
         raise DrillError(f"the system must be Linux, where the drill can find all its processes (got {sys.platform})")
     nomad = find_nomad()
     selected = [REPORTS] if arguments.only else arguments.scenarios
-    scenarios = [each for each in (*FAULT_SCENARIOS, normal_work(arguments.work_minutes)) if each.name in selected]
+    # The scenarios about checks run many tasks, so they have the machine for themselves.
+    groups = ((*FAULT_SCENARIOS, normal_work(arguments.work_minutes)), (*CHECK_SCENARIOS, WITHOUT_ACLS))
+    rounds = [run.playable([each for each in group if each.name in selected], nomad) for group in groups]
+    if REPORTS not in selected and not any(rounds):
+        raise DrillError("no scenario is left to play")
     # A missing program is named before the first scenario has taken its time.
-    programs = find_programs(arguments.exporter) if scenarios else None
+    programs = find_programs(arguments.exporter) if any(rounds) else None
     is_passed = True
     if REPORTS in selected:
         # This scenario keeps the machine busy, which would delay the notifications of the others.
         incidents = [each for each in INCIDENTS if not arguments.only or each.name in arguments.only]
         is_passed &= drill_reports(nomad, incidents, arguments.save)
     if programs:
-        options = Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
-        is_passed &= play_side_by_side(scenarios, options)
+        options = run.Options(nomad, programs, 60 * arguments.watch_minutes, arguments.save)
+        if arguments.save:
+            (arguments.save / run.TABLE).write_text("")
+        for scenarios in filter(None, rounds):
+            is_passed &= run.play_side_by_side(scenarios, options)
     return is_passed
 
 
 def parse_arguments() -> argparse.Namespace:
     """Return the arguments of the command line."""
-    usual = [REPORTS, *(scenario.name for scenario in FAULT_SCENARIOS)]
+    usual = [REPORTS, *(scenario.name for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS))]
     parser = argparse.ArgumentParser(prog="python -m tools.drill_nomad", description=__doc__)
     selection = parser.add_mutually_exclusive_group()
     selection.add_argument(
         "--scenarios",
         nargs="+",
-        choices=[*usual, NORMAL_WORK],
+        choices=[*usual, NORMAL_WORK, WITHOUT_ACLS.name],
         default=usual,
         metavar="SCENARIO",
-        help=f"scenarios to play: %(choices)s (default: all but {NORMAL_WORK})",
+        help=f"scenarios to play: %(choices)s (default: all but {NORMAL_WORK} and {WITHOUT_ACLS.name})",
     )
     selection.add_argument(
         "--only",

@@ -7,9 +7,17 @@ import re
 import subprocess
 from collections.abc import Sequence
 from ipaddress import IPv4Address
+from pathlib import Path
 from typing import Any, NamedTuple
 
 HOST = "127.0.0.1"
+
+CONSUL_SERVER = "consul-server"
+
+FIRST_PORT = 16000
+"""The first of the ports of clusters. They end below Nomad's dynamic ports, so nothing takes them by chance."""
+
+FIRST_DYNAMIC_PORT = 20000
 
 CLIENT_MEMORY_MB = 4000
 
@@ -44,6 +52,9 @@ class Ports(NamedTuple):
     prometheus: int
     alertmanager: int
     inbox: int
+    consul_http: int
+    consul_rpc: int
+    consul_serf: int
 
 
 class Layout(NamedTuple):
@@ -54,11 +65,17 @@ class Layout(NamedTuple):
     docker_clients: Sequence[str] = ()
     """The clients that also have the driver ``docker``, whose daemon is at the port ``docker``."""
     is_like_production: bool = False
-    """Whether the agents publish their telemetry, and the servers miss a client after Nomad's default time."""
+    """Whether the agents publish their telemetry."""
+    heartbeat_grace: str = "30s"
+    """How much later than its heartbeat the servers miss a client. A busy machine must not lose a client."""
+    has_acls: bool = True
+    """Without ACLs, every user of this machine can run commands through ``raw_exec``."""
+    consul: Path | None = None
+    """The program for a Consul server, and for a Consul agent beside each client."""
 
     def host(self, agent: str) -> str:
         """Return the loopback address that an agent has for itself."""
-        return str(IPv4Address(HOST) + [*self.servers, *self.clients].index(agent))
+        return str(IPv4Address(HOST) + [*self.servers, *self.clients, CONSUL_SERVER].index(agent))
 
 
 def server_config(name: str, layout: Layout, ports: Ports) -> Config:
@@ -66,6 +83,7 @@ def server_config(name: str, layout: Layout, ports: Ports) -> Config:
     server: Config = {
         "enabled": True,
         "bootstrap_expect": len(layout.servers),
+        "heartbeat_grace": layout.heartbeat_grace,
         "default_scheduler_config": {
             "preemption_config": {"service_scheduler_enabled": True, "batch_scheduler_enabled": True}
         },
@@ -73,12 +91,10 @@ def server_config(name: str, layout: Layout, ports: Ports) -> Config:
     peers = [f"{layout.host(peer)}:{ports.serf}" for peer in layout.servers if peer != name]
     if peers:
         server["server_join"] = {"retry_join": peers, "retry_interval": "2s"}
-    if not layout.is_like_production:
-        server["heartbeat_grace"] = "30s"  # A busy machine must not lose a client.
     return _agent_config(name, layout, ports) | {"server": server}
 
 
-def client_config(name: str, layout: Layout, ports: Ports, version: Version) -> Config:
+def client_config(name: str, layout: Layout, ports: Ports, version: Version, consul_token: str = "") -> Config:
     """Return the configuration of a client."""
     raw_exec = {"enabled": True}
     if version < (1, 7):
@@ -88,10 +104,15 @@ def client_config(name: str, layout: Layout, ports: Ports, version: Version) -> 
     if name in layout.docker_clients:
         plugins.append({"docker": [{"config": [{"endpoint": f"tcp://{HOST}:{ports.docker}"}]}]})
         drivers += ",docker"
+    denied = [each for each in FOREIGN_FINGERPRINTS if each != "consul" or not layout.consul]
+    # The tasks of all clients of all clusters listen at the same address, so each client has ports of its own.
+    first_port = FIRST_DYNAMIC_PORT + 50 * (ports.closed - FIRST_PORT + layout.clients.index(name))
     client = {
         "enabled": True,
         "servers": [f"{layout.host(server)}:{ports.rpc}" for server in layout.servers],
         "network_interface": "lo",
+        "min_dynamic_port": first_port,
+        "max_dynamic_port": first_port + 49,
         "cpu_total_compute": 4000,
         "memory_total_mb": CLIENT_MEMORY_MB,
         # The logs of failed allocations must stay, also on a machine whose disk is nearly full.
@@ -100,9 +121,12 @@ def client_config(name: str, layout: Layout, ports: Ports, version: Version) -> 
         "gc_inode_usage_threshold": 100,
         # By default, Nomad copies most of /usr for each task of the driver exec.
         "chroot_env": {os.path.realpath(path): path for path in _files_to_run(MEMORY_HOG)},
-        "options": {"fingerprint.denylist": ",".join(FOREIGN_FINGERPRINTS), "driver.allowlist": drivers},
+        "options": {"fingerprint.denylist": ",".join(denied), "driver.allowlist": drivers},
     }
-    return _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
+    config = _agent_config(name, layout, ports) | {"client": client, "plugin": plugins}
+    if layout.consul:
+        config["consul"] |= {"address": f"{layout.host(name)}:{ports.consul_http}", "token": consul_token}
+    return config
 
 
 def _agent_config(name: str, layout: Layout, ports: Ports) -> Config:
@@ -113,8 +137,7 @@ def _agent_config(name: str, layout: Layout, ports: Ports) -> Config:
         "advertise": {"http": host, "rpc": host, "serf": host},
         "ports": {"http": ports.http, "rpc": ports.rpc, "serf": ports.serf},
         "disable_update_check": True,
-        # Without ACLs, every user of this machine could run commands through raw_exec.
-        "acl": {"enabled": True},
+        "acl": {"enabled": layout.has_acls},
         "limits": {"http_max_conns_per_client": 0},  # All incidents connect from the same address.
         "telemetry": TELEMETRY if layout.is_like_production else {"collection_interval": "60s"},
         "consul": {

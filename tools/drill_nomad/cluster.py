@@ -1,4 +1,4 @@
-"""A real Nomad cluster with ACLs: servers and clients, each in a process of its own."""
+"""A real Nomad cluster: servers, clients and perhaps Consul agents, each in a process of its own."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,19 @@ import requests
 
 from tests.support.exporter import send
 from tools.drill_nomad import leftovers
-from tools.drill_nomad.agents import HOST, Config, Layout, Ports, Version, client_config, server_config
+from tools.drill_nomad.agents import (
+    CONSUL_SERVER,
+    FIRST_DYNAMIC_PORT,
+    FIRST_PORT,
+    HOST,
+    Config,
+    Layout,
+    Ports,
+    Version,
+    client_config,
+    server_config,
+)
+from tools.drill_nomad.consul import READ_POLICY, agent_of, consul_config
 from tools.drill_nomad.programs import Program
 
 POLICIES = Path(__file__).parents[2] / "deploy/nomad"
@@ -49,7 +62,10 @@ class Cluster:
         self.ports = ports
         self.programs: dict[str, Program] = {}
         """The agents, and what else runs beside them, by name."""
+        self.exporter_flags: list[str] = []
+        """The flags with which an exporter reads the cluster. Its tokens have only the documented permissions."""
         self._token = ""
+        self._consul_token = ""
         self._program = program
 
     @property
@@ -67,9 +83,15 @@ class Cluster:
         for name in self.layout.servers:
             self._start_agent(server_config(name, self.layout, self.ports))
         self.wait_for("Nomad must have a leader", lambda: self.get("/v1/status/leader"))
-        self._token = self.put("/v1/acl/bootstrap")["SecretID"]
+        self.exporter_flags.append(f"--nomad.address={self.url}")
+        if self.layout.has_acls:
+            self._token = self.put("/v1/acl/bootstrap")["SecretID"]
+            self.exporter_flags.append(f"--nomad.token-file={self._write_token('policy')}")
+            self.exporter_flags.append(f"--nomad.jobs-token-file={self._write_token('jobs-policy')}")
+        if self.layout.consul:
+            self._start_consul(self.layout.consul)
         for name in self.layout.clients:
-            self._start_agent(client_config(name, self.layout, self.ports, version))
+            self._start_agent(client_config(name, self.layout, self.ports, version, self._consul_token))
         ready = ["ready"] * len(self.layout.clients)
         self.wait_for("the clients must be ready", lambda: [node["Status"] for node in self.get("/v1/nodes")] == ready)
 
@@ -85,15 +107,20 @@ class Cluster:
 
     def get(self, path: str) -> Any:
         """Return the decoded answer of the server."""
-        return self._request("GET", path, None)
+        return _request("GET", self.url + path, None, {"X-Nomad-Token": self._token})
 
     def put(self, path: str, body: object = None) -> Any:
         """Send a change to the server, and return its decoded answer."""
-        return self._request("PUT", path, body)
+        return _request("PUT", self.url + path, body, {"X-Nomad-Token": self._token})
+
+    def ask_consul(self, machine: str, method: str, path: str, body: object = None) -> Any:
+        """Send a request to the Consul agent of a machine, and return its decoded answer."""
+        return _request(method, self._consul_url(machine) + path, body, {"X-Consul-Token": self._consul_token})
 
     def shell(self, command: str) -> str:
-        """Run a command as an operator would, with ``nomad`` pointed at this cluster, and return all its output."""
+        """Run a command as an operator would, with ``nomad`` and ``consul`` set up, and return all its output."""
         environment = self._environment() | {"NOMAD_ADDR": self.url, "NOMAD_TOKEN": self._token}
+        environment |= {"CONSUL_HTTP_ADDR": self._consul_url(CONSUL_SERVER), "CONSUL_HTTP_TOKEN": self._consul_token}
         done = subprocess.run(
             ["/bin/sh", "-c", command],
             cwd=self.folder,
@@ -108,15 +135,6 @@ class Cluster:
         if done.returncode:
             raise DrillError(f"`{command}` has failed: {done.stdout.strip()}")
         return done.stdout
-
-    def write_token(self, policy: str) -> Path:
-        """Create a token with one of the shipped policies, and return the file that holds it."""
-        self.put(f"/v1/acl/policy/{policy}", {"Name": policy, "Rules": (POLICIES / f"{policy}.hcl").read_text()})
-        token = self.put("/v1/acl/token", {"Type": "client", "Policies": [policy]})
-        file = self.folder / f"{policy}.token"
-        file.touch(mode=0o600)
-        file.write_text(token["SecretID"])
-        return file
 
     def wait_for(self, demand: str, condition: Callable[[], object]) -> None:
         """Wait until the condition is true. Raise ``DrillError`` if a program ends, or if that takes too long."""
@@ -133,11 +151,49 @@ class Cluster:
             if program.has_crashed():
                 raise DrillError(f"{name} has ended:\n{program.log.read_text()[-2000:]}")
 
-    def _request(self, method: str, path: str, body: object) -> Any:
-        response = send(method, self.url + path, json=body, headers={"X-Nomad-Token": self._token})
-        if not response.ok:
-            raise DrillError(f"Nomad has answered {method} {path} with {response.status_code}: {response.text}")
-        return response.json() if response.content else None
+    def _write_token(self, policy: str) -> Path:
+        """Create a token with one of the shipped policies, and return the file that holds it."""
+        self.put(f"/v1/acl/policy/{policy}", {"Name": policy, "Rules": (POLICIES / f"{policy}.hcl").read_text()})
+        return self._save_token(policy, self.put("/v1/acl/token", {"Type": "client", "Policies": [policy]}))
+
+    def _save_token(self, name: str, token: dict[str, Any]) -> Path:
+        file = self.folder / f"{name}.token"
+        file.touch(mode=0o600)
+        file.write_text(token["SecretID"])
+        return file
+
+    def _consul_url(self, machine: str) -> str:
+        return f"http://{self.layout.host(machine)}:{self.ports.consul_http}"
+
+    def _start_consul(self, program: Path) -> None:
+        (self.folder / "bin/consul").symlink_to(program)
+        self._start_consul_agent(program, CONSUL_SERVER)
+        self.exporter_flags.append(f"--consul.address={self._consul_url(CONSUL_SERVER)}")
+        if self.layout.has_acls:
+            self.wait_for("Consul must create its first token", self._bootstrap_consul)
+            self.ask_consul(CONSUL_SERVER, "PUT", "/v1/acl/policy", {"Name": "exporter", "Rules": READ_POLICY})
+            token = self.ask_consul(CONSUL_SERVER, "PUT", "/v1/acl/token", {"Policies": [{"Name": "exporter"}]})
+            self.exporter_flags.append(f"--consul.token-file={self._save_token('consul', token)}")
+        for client in self.layout.clients:
+            self._start_consul_agent(program, client)
+            self.wait_for(f"the Consul agent of {client} must join", partial(self._has_joined_consul, client))
+
+    def _has_joined_consul(self, client: str) -> bool:
+        agent = self.programs[agent_of(client)]
+        time.sleep(1.0)
+        if agent.has_crashed():
+            agent.start()  # With ACLs, a race can crash Consul 1.7 in its first moment.
+            return False
+        return bool(self.ask_consul(client, "GET", f"/v1/catalog/node/{agent_of(client)}"))
+
+    def _bootstrap_consul(self) -> str:
+        self._consul_token = self.ask_consul(CONSUL_SERVER, "PUT", "/v1/acl/bootstrap")["SecretID"]
+        return self._consul_token
+
+    def _start_consul_agent(self, program: Path, machine: str) -> None:
+        config = consul_config(machine, self.layout, self.ports, self._consul_token)
+        name = config["node_name"]
+        self.run(name, [str(program), "agent", "-config-file", self._write_config(name, config)])
 
     def _environment(self) -> dict[str, str]:
         # The user's own variables could point at a real cluster, Consul or Vault.
@@ -145,9 +201,19 @@ class Cluster:
 
     def _start_agent(self, config: Config) -> None:
         name = config["name"]
+        self.run(name, [str(self._program), "agent", "-config", self._write_config(name, config)])
+
+    def _write_config(self, name: str, config: Config) -> str:
         file = self.folder / f"{name}.json"
         file.write_text(json.dumps(config | {"data_dir": str(self.folder / "agents" / name / "data")}))
-        self.run(name, [str(self._program), "agent", "-config", str(file)])
+        return str(file)
+
+
+def _request(method: str, url: str, body: object, headers: dict[str, str]) -> Any:
+    response = send(method, url, json=body, headers=headers)
+    if not response.ok:
+        raise DrillError(f"{method} {url} was answered with {response.status_code}: {response.text}")
+    return response.json() if response.content else None
 
 
 def is_true(condition: Callable[[], object]) -> bool:
@@ -178,14 +244,13 @@ def running_cluster(program: Path, layout: Layout) -> Iterator[Cluster]:
 def reserved_ports() -> Iterator[Ports]:
     """Provide ports that no other cluster of the drill takes within the block, even while their programs restart."""
     count = len(Ports._fields)
-    # These are below Nomad's dynamic ports and the kernel's ephemeral ports, so nothing takes them by chance.
-    for first in range(16000, 20000 - count, count):
+    for first in range(FIRST_PORT, FIRST_DYNAMIC_PORT - count, count):
         ports = Ports(*range(first, first + count))
         with socket.socket() as lock:
             if _bind(lock, ports.closed) and all(map(_is_free, ports[1:])):
                 yield ports
                 return
-    raise DrillError(f"{count} ports in a row must be free between 16000 and 20000")
+    raise DrillError(f"{count} ports in a row must be free between {FIRST_PORT} and {FIRST_DYNAMIC_PORT}")
 
 
 def _is_free(port: int) -> bool:

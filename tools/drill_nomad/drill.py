@@ -36,15 +36,6 @@ class Outcome(NamedTuple):
     watches: dict[str, Watch]
 
 
-def exporter_flags(cluster: Cluster) -> list[str]:
-    """Create the exporter's tokens with the shipped policies, and return the flags with which it reads the cluster."""
-    return [
-        f"--nomad.address={cluster.url}",
-        f"--nomad.token-file={cluster.write_token('policy')}",
-        f"--nomad.jobs-token-file={cluster.write_token('jobs-policy')}",
-    ]
-
-
 def run_drill(
     cluster: Cluster, flags: Sequence[str], incidents: Sequence[Incident], on_end: Callable[[Play], None]
 ) -> Outcome:

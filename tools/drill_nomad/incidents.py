@@ -23,6 +23,7 @@ from tools.drill_nomad.specs import (
     UNTIL_BROKEN,
     WORK,
     batch,
+    checked_app,
     group,
     job,
     on,
@@ -570,4 +571,19 @@ NO_FAULTS = (
     ),
 )
 
-INCIDENTS = (*LOOPS, *FAILED_TASKS, *NO_START, *NO_CLIENT, *DEPLOYMENTS, *RUNS, *NO_FAULTS)
+FAILING_CHECKS = (
+    Incident(
+        "all-checks-fail",
+        Expected("checks_failing", "nomad_check", condition="down"),
+        before=deploy(service(checked_app("nomad"), Count=2, **HTTP_PORT)),
+        steps=(break_job,),
+    ),
+    Incident(
+        "one-check-fails",
+        Expected("checks_failing", "nomad_check", condition="degraded"),
+        before=deploy(service(checked_app("nomad", spared=1), Count=2, **HTTP_PORT)),
+        steps=(break_job,),
+    ),
+)
+
+INCIDENTS = (*LOOPS, *FAILED_TASKS, *FAILING_CHECKS, *NO_START, *NO_CLIENT, *DEPLOYMENTS, *RUNS, *NO_FAULTS)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
+import subprocess
 import threading
 import time
 from collections import defaultdict
@@ -16,6 +18,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support import exporter
 from tests.support.waiting import PATIENCE
+from tools.drill_nomad.cluster import COMMAND_SECONDS
 from tools.drill_nomad.reports import Report, Sample
 from tools.drill_nomad.specs import SECRET
 
@@ -92,9 +95,18 @@ def watching(flags: Sequence[str], jobs: Sequence[str], env: Mapping[str, str] |
             sampler.join()
 
 
+def run_check(flags: Sequence[str], job: str) -> subprocess.CompletedProcess[str]:
+    """Run ``check jobs`` about one job. It can take a while, because it waits for the second run of a failed check."""
+    command = exporter.command("check", "jobs", "--namespace=default", f"--job={job}", *flags)
+    environment = {"PATH": os.environ["PATH"]}  # The user's own variables could hold a token of a real cluster.
+    return subprocess.run(
+        command, env=environment, capture_output=True, text=True, timeout=COMMAND_SECONDS, check=False
+    )
+
+
 def check_job(flags: Sequence[str], job: str) -> tuple[Report, str]:
     """Run ``check jobs`` about one job, and return its report and all that it has printed."""
-    done = exporter.run("check", "jobs", "--json", "--namespace=default", f"--job={job}", *flags)
+    done = run_check(["--json", *flags], job)
     return report_in_json(json.loads(done.stdout)), done.stdout + done.stderr
 
 

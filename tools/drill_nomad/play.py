@@ -22,7 +22,7 @@ AGREEMENT_SECONDS = 2 * READ_SECONDS + 2 * SAMPLE_SECONDS
 CAUSES_WITH_LOGS = ("exited", "killed")
 """The remedy for these causes must show the log of the task."""
 
-_READING_COMMAND = re.compile(r"nomad (?:alloc logs|\w+ status) [^()]*$")
+READING_COMMAND = re.compile(r"nomad (?:alloc logs|alloc checks|\w+ status) [^()]*$")
 
 _ONE_CHECK_AT_A_TIME = threading.Lock()
 
@@ -61,7 +61,7 @@ class Play:
                 self._try_remedy()
                 self.stage.pause(AGREEMENT_SECONDS)
                 self.compare_check()
-                self.stage.pause(held - time.monotonic())
+                self.stage.pause_until(held)
 
     def compare_check(self) -> None:
         """Run ``check jobs``, which knows nothing of the past, and note if its report is not the expected one."""
@@ -125,7 +125,7 @@ class Play:
             if action not in report.remedy:
                 self.misses.append(f"the remedy does not suggest {action}: {report.remedy}")
             return
-        command = _READING_COMMAND.search(report.remedy)
+        command = READING_COMMAND.search(report.remedy)
         output = self.stage.cluster.shell(command[0]) if command else ""
         if report.cause in CAUSES_WITH_LOGS and f"{LAST_WORDS} {self.incident.name} {report.task}" not in output:
             self.misses.append(f"the remedy does not show the task's log: {report.remedy}")

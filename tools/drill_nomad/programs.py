@@ -54,6 +54,11 @@ class Program:
             process.send_signal(number)
             process.wait(STOP_SECONDS)
 
+    def freeze(self) -> None:
+        """Suspend the program alone. Its connections stay open, and nothing answers on them."""
+        if self._process:
+            self._process.send_signal(signal.SIGSTOP)
+
     def power_off(self, number: signal.Signals = signal.SIGKILL) -> None:
         """Stop the program, and kill all that it has started, such as the tasks of a client."""
         descendants = leftovers.descendants(self._process.pid) if self._process else []

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from pathlib import Path
 from typing import Any
 
 Spec = dict[str, Any]
@@ -106,6 +107,21 @@ def web_server(checked_path: str, **check_fields: object) -> Spec:
     check = {"Type": "http", "Path": checked_path, "Interval": 10 * SECOND, "Timeout": 5 * SECOND, **check_fields}
     # For a service of the group, Nomad 1.4 would act on check_restart only once.
     return task(script, Services=[{"Name": "web", "Provider": "nomad", "PortLabel": "http", "Checks": [check]}])
+
+
+def checked_app(
+    provider: str, *, start_seconds: int = 0, spared: int = 0, broken_status: int = 500, **check_fields: object
+) -> Spec:
+    """Return a task with the service ``web`` and its check ``alive``. Its group needs ``HTTP_PORT``.
+
+    The task listens after ``start_seconds``. When the job is broken, all but ``spared`` allocations answer with
+    ``broken_status``.
+    """
+    script = f"exec {PYTHON} -I {shlex.quote(str(Path(__file__).with_name('app.py')))} $NOMAD_PORT_http"
+    settings = {"START_SECONDS": start_seconds, "SPARED": spared, "BROKEN_STATUS": broken_status, "SECRET": SECRET}
+    check = {"Name": "alive", "Type": "http", "Path": "/", "Interval": 10 * SECOND, "Timeout": 2 * SECOND}
+    web = {"Name": "web", "Provider": provider, "PortLabel": "http", "Checks": [check | check_fields]}
+    return task(script, Env={name: str(value) for name, value in settings.items()}, Services=[web])
 
 
 def template(text: str) -> list[Spec]:

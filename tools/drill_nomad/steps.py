@@ -35,6 +35,12 @@ class Stage:
         """The jobs that the incident has submitted, and the agents that it has harmed."""
         self.current = name
         """The job, or its child that was launched or dispatched last."""
+        self.began = 0.0
+        """When the fault has begun, in a scenario with notifications."""
+        self.seen: list[tuple[float, str]] = []
+        """When the steps have seen what they expected, and its text."""
+        self.misses: list[str] = []
+        """What the steps have expected in vain."""
         self.folder = cluster.folder / "incidents" / name
         self.folder.mkdir(parents=True)
         (self.folder / "ok").touch()
@@ -58,6 +64,10 @@ class Stage:
         """Wait. Raise ``CancelledError`` if the drill is stopped."""
         if self._stop.wait(seconds):
             raise CancelledError
+
+    def pause_until(self, moment: float) -> None:
+        """Wait until a time of the monotonic clock."""
+        self.pause(moment - time.monotonic())
 
     def wait_until(self, what: str, condition: Callable[[], object]) -> None:
         """Wait until the condition is true. Raise ``DrillError`` if that takes too long."""

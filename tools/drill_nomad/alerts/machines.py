@@ -20,6 +20,16 @@ def power_off(*agents: str) -> Step:
     return step
 
 
+def freeze(agent: str) -> Step:
+    """Return the step that suspends an agent, while its tasks go on."""
+
+    def step(stage: Stage) -> None:
+        stage.subjects.add(agent)
+        stage.cluster.programs[agent].freeze()
+
+    return step
+
+
 def power_on(*agents: str) -> Step:
     """Return the step that starts these agents again."""
 

@@ -17,8 +17,8 @@ from tests.support.exporter import send
 from tools.drill_nomad.agents import HOST, Ports
 from tools.drill_nomad.alerts.notifications import PAGER, TEAM, TICKETS
 from tools.drill_nomad.cluster import Cluster, DrillError
-from tools.drill_nomad.drill import exporter_flags
 from tools.drill_nomad.outputs import report_in_json
+from tools.drill_nomad.specs import SECRET
 
 SCRAPE_SECONDS = 30
 
@@ -85,7 +85,7 @@ class Monitoring:
         self._ports = cluster.ports
         self._programs = programs
         self._flags = [
-            *exporter_flags(cluster),
+            *cluster.exporter_flags,
             "--nomad.cluster=production",
             "--nomad.discover",
             "--nomad.discover-allow=127.0.0.0/24",
@@ -96,7 +96,7 @@ class Monitoring:
 
     def start_exporter(self) -> None:
         """Start the exporter with its default intervals."""
-        self._cluster.run("exporter", [*self._programs.exporter, *self._flags])
+        self._cluster.run("exporter", [*self._programs.exporter, *self._flags, "--log.level=debug"])
         self._cluster.wait_for("the exporter must answer", lambda: self._get(self._ports.exporter, "/metrics").ok)
 
     def start_alerting(self) -> None:
@@ -117,6 +117,27 @@ class Monitoring:
         """Return the exporter's series about problems."""
         page = self._get(self._ports.exporter, "/metrics").text
         return set(re.findall(r"^nomad_problem_start_timestamp_seconds\{.*", page, re.MULTILINE))
+
+    def states(self) -> set[str]:
+        """Return each job with its state, as ``job state``."""
+        page = self._get(self._ports.exporter, "/metrics").text
+        found = re.findall(r'^nomad_job_state\{(?=.*nomad_job="(.*?)")(?=.*state="(.*?)")', page, re.MULTILINE)
+        return {f"{job} {state}" for job, state in found}
+
+    def reads(self) -> set[str]:
+        """Return how long the last reads of jobs and checks took, and the counts of failing and unknown checks."""
+        page = self._get(self._ports.exporter, "/metrics").text
+        durations = r'nomad_exporter_poll_duration_seconds\{.*source="(?:jobs|checks)".*'
+        counts = r"nomad_job_allocations_\w+_checks\{.*\} [1-9].*"
+        return set(re.findall(f"^(?:{durations}|{counts})", page, re.MULTILINE))
+
+    def leaks(self) -> set[str]:
+        """Return the exporter's outputs that show the secret."""
+        outputs = {path: self._get(self._ports.exporter, path).text for path in ("/", "/metrics", "/health/jobs")}
+        url = f"http://{HOST}:{self._ports.exporter}/"
+        outputs["the page for browsers"] = send("GET", url, headers={"Accept": "text/html"}).text
+        outputs["the log"] = self._cluster.programs["exporter"].log.read_text()
+        return {name for name, text in outputs.items() if SECRET in text}
 
     def alerts(self) -> set[str]:
         """Return the state and the labels of each alert that Prometheus has."""

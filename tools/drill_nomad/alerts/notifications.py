@@ -55,6 +55,8 @@ class Told:
     """The seconds from the start of the fault until the notifications."""
     is_mended: bool = False
     """Whether the fault ends during the scenario. Otherwise none of its alerts may resolve."""
+    mended_after: float | None = None
+    """If set, each receiver must be told that the fault is resolved, and not before it has lasted so many seconds."""
 
 
 def parse_webhook(body: Mapping[str, Any], at: float) -> Notification:
@@ -100,6 +102,10 @@ def _misses_of_receiver(told: Told, receiver: str, received: Sequence[Notificati
     resolved = {alert.labels["alertname"] for each in received for alert in each.alerts if not alert.is_firing}
     if resolved and not told.is_mended:
         misses.append(f"was told that the lasting fault is resolved ({', '.join(sorted(resolved))})")
+    if is_wanted and told.mended_after is not None:
+        ends = [each.at - began for each in received if not each.is_firing]
+        if not ends or ends[0] < told.mended_after:
+            misses.append(f"must be told of the end after the repair at {told.mended_after:.0f}s")
     if firing and is_wanted:
         delay = firing[0].at - began
         if not 0 <= delay <= told.within:

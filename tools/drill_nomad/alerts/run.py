@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
 from tools.drill_nomad.alerts.table import Result, format_results
 from tools.drill_nomad.alerts.timeline import Timeline
 from tools.drill_nomad.cluster import Cluster, DrillError, running_cluster, version_of
+from tools.drill_nomad.consul import NoConsulError, find_consul
 from tools.drill_nomad.drill import threads
 from tools.drill_nomad.specs import SECRET
 from tools.drill_nomad.steps import Stage, Step
@@ -51,12 +53,32 @@ class Options(NamedTuple):
     evidence: Path | None
 
 
+def playable(scenarios: Sequence[Scenario], nomad: Path) -> list[Scenario]:
+    """Return the scenarios with the incidents that the installed programs allow, and print which are left out."""
+    version = version_of(nomad)
+    no_consul = ""
+    try:
+        find_consul(version)
+    except NoConsulError as error:
+        no_consul = str(error)
+    kept = []
+    for scenario in scenarios:
+        incidents = [each for each in scenario.incidents if each.min_version <= version]
+        for each in scenario.incidents:
+            if each not in incidents:
+                print("Left out: {} needs Nomad {}.{}.".format(each.name, *each.min_version))
+        if no_consul and any(each.needs_consul for each in incidents):
+            print(f"Left out: the incidents with Consul in {scenario.name}, because {no_consul}.")
+            incidents = [each for each in incidents if not each.needs_consul]
+        if incidents:
+            kept.append(replace(scenario, incidents=tuple(incidents)))
+    return kept
+
+
 def play_side_by_side(scenarios: Sequence[Scenario], options: Options) -> bool:
     """Play the scenarios, print and save their tables, and return whether every expectation was met."""
     minutes = max(options.least_seconds / 60, *(scenario.minutes for scenario in scenarios))
     print(f"Playing {len(scenarios)} scenarios on {options.nomad}, for up to {minutes:g} minutes.\n", flush=True)
-    if options.evidence:
-        (options.evidence / TABLE).write_text("")
     # A cluster ends by killing all that descends from its process.
     context = multiprocessing.get_context("fork")
     processes = [context.Process(target=_main, args=(each, options), name=each.name) for each in scenarios]
@@ -91,16 +113,22 @@ def _main(scenario: Scenario, options: Options) -> None:
 
 
 def _play(scenario: Scenario, options: Options) -> bool:
-    version = version_of(options.nomad)
-    incidents = [each for each in scenario.incidents if each.min_version <= version]
-    for each in scenario.incidents:
-        if each not in incidents:
-            print("Left out: {} needs Nomad {}.{}.".format(each.name, *each.min_version), flush=True)
+    incidents = scenario.incidents
     clients = sorted({*scenario.other_clients, *(client for each in incidents for client in each.clients)})
-    layout = Layout(clients, scenario.servers, scenario.docker_clients, is_like_production=True)
+    needs_consul = any(each.needs_consul for each in incidents)
+    layout = Layout(
+        clients,
+        scenario.servers,
+        scenario.docker_clients,
+        is_like_production=True,
+        heartbeat_grace=scenario.heartbeat_grace,
+        has_acls=scenario.has_acls,
+        consul=find_consul(version_of(options.nomad)) if needs_consul else None,
+    )
     seconds = max(60 * scenario.minutes, options.least_seconds)
 
     with running_cluster(options.nomad, layout) as cluster, _timeline(scenario, cluster, options) as timeline:
+        cluster.exporter_flags.extend(scenario.flags)
         monitoring = Monitoring(cluster, options.programs, scenario.critical_jobs)
         results = _watch(incidents, cluster, monitoring, timeline, seconds)
         table = format_results(scenario.name, results, seconds, timeline.loads)
@@ -146,29 +174,29 @@ def _watch(
         while time.monotonic() < end or not all(future.done() for future in futures):
             cluster.check_programs()
             _raise_first_error(futures)
+            timeline.sample(state=monitoring.states, read=monitoring.reads, leak=monitoring.leaks)
             timeline.sample(problem=monitoring.problems, alert=monitoring.alerts)
             time.sleep(SAMPLE_SECONDS)
+        _raise_first_error(futures)
         timeline.note("the scenario ends")
 
     shares = share_out(notifications, [stage.subjects for stage in stages])
-    return [
-        _judge(each, future.result(), share) for each, future, share in zip(incidents, futures, shares, strict=True)
-    ]
+    stages[-1].misses.extend(f"{output} shows the secret" for output in sorted(timeline.ever["leak"]))
+    return [_judge(*play, share, timeline) for play, share in zip(plays, shares, strict=True)]
 
 
-def _raise_first_error(futures: Sequence[Future[float]]) -> None:
+def _raise_first_error(futures: Sequence[Future[None]]) -> None:
     for future in futures:
         if future.done():
             future.result()
 
 
-def _perform(incident: AlertIncident, stage: Stage, note: Callable[[str], None]) -> float:
-    """Take the steps of an incident, and return when its fault has begun."""
+def _perform(incident: AlertIncident, stage: Stage, note: Callable[[str], None]) -> None:
+    """Take the steps of an incident, and note when its fault has begun."""
     _take(incident.steps, stage)
-    began = time.monotonic()
+    stage.began = time.monotonic()
     note(f"{incident.name} has begun")
     _take(incident.after, stage)
-    return began
 
 
 def _take(steps: Sequence[Step], stage: Stage) -> None:
@@ -179,8 +207,10 @@ def _take(steps: Sequence[Step], stage: Stage) -> None:
         raise DrillError(f"{stage.name}: {error}") from error
 
 
-def _judge(incident: AlertIncident, began: float, notifications: Sequence[Notification]) -> Result:
-    misses = find_misses(incident.told, notifications, began)
+def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notification], timeline: Timeline) -> Result:
+    misses = [*find_misses(incident.told, notifications, stage.began), *stage.misses]
+    forbidden = {f"{job} {state}" for job in stage.subjects for state in incident.never}
+    misses.extend(f"the exporter has reported {each}" for each in sorted(forbidden & timeline.ever["state"]))
     if SECRET in repr(notifications):
         misses.append("a notification shows the secret")
-    return Result(incident.name, began, notifications, misses)
+    return Result(incident.name, stage.began, notifications, misses, stage.seen)

@@ -26,6 +26,9 @@ class AlertIncident:
     clients: tuple[str, ...] = ("shared",)
     """The clients on which the jobs may run. An incident that harms a client has the last of them for itself."""
     min_version: Version = (1, 4)
+    needs_consul: bool = False
+    never: tuple[str, ...] = ()
+    """The states that the exporter must never report for the incident's jobs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,3 +47,8 @@ class Scenario:
     """The clients that no incident uses."""
     docker_clients: tuple[str, ...] = ()
     critical_jobs: tuple[str, ...] = ()
+    flags: tuple[str, ...] = ()
+    """Further flags of the exporter and of ``check jobs``."""
+    has_acls: bool = True
+    heartbeat_grace: str = "10s"
+    """The default is Nomad's."""

@@ -17,14 +17,17 @@ class Result(NamedTuple):
     began: float
     notifications: Sequence[Notification]
     misses: Sequence[str]
+    seen: Sequence[tuple[float, str]] = ()
+    """When the exporter's outputs have said what was expected, and their text."""
 
 
 def format_results(scenario: str, results: Sequence[Result], seconds: float, loads: Sequence[float]) -> str:
-    """Return a heading, one row for each incident and receiver, and the misses."""
+    """Return a heading, one row for each incident and receiver, what the outputs have said, and the misses."""
     watched = f"Watched for {_minutes(seconds)}, at a load of {sum(loads) / len(loads):.1f} (at most {max(loads):.1f})."
     rows = [f"| {' | '.join(cells)} |" for result in results for cells in _rows(result)]
+    seen = [f"- {each.name} at {_minutes(at - each.began)}, {text}" for each in results for at, text in each.seen]
     misses = [f"- MISS {result.name}: {miss}" for result in results for miss in result.misses]
-    parts = [f"## {scenario}", watched, "\n".join([_HEADER, *rows]), "\n".join(misses)]
+    parts = [f"## {scenario}", watched, "\n".join([_HEADER, *rows]), "\n".join(seen), "\n".join(misses)]
     return "\n\n".join(filter(None, parts)) + "\n\n"
 
 

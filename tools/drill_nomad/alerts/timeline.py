@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections import defaultdict
 from collections.abc import Callable, Set
 from pathlib import Path
 
@@ -14,6 +15,8 @@ class Timeline:
     def __init__(self, file: Path) -> None:
         self.loads: list[float] = []
         """The machine's load at each sample."""
+        self.ever: dict[str, set[str]] = defaultdict(set)
+        """All lines that each source has had."""
         self._file = file
         self._seen: dict[str, Set[str]] = {}
         file.write_text("")
@@ -31,6 +34,8 @@ class Timeline:
                 lines = read()
             except OSError:
                 lines = {"(no answer)"}
+            else:
+                self.ever[name] |= lines
             earlier = self._seen.get(name, set())
             for line in sorted(earlier - lines):
                 self.note(f"- {name} {line}")
