@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import MAX_TIMEOUT_SHARE
 from nomad_exporter.config.jobs import DEFAULT_INTERVAL, JobsConfig
 from nomad_exporter.config.settings import Settings
-from nomad_exporter.nomad.agent import Agent, Credentials, Tls
+from nomad_exporter.config.tls import build_tls
+from nomad_exporter.nomad.agent import Agent, Credentials
 
 INTERVAL_SHARE = 1 / 2
 """The interval between reads of checks, as a share of the interval between reads of jobs."""
@@ -45,21 +45,10 @@ def _build_consul(settings: Settings) -> Agent | None:
     url = settings.consul_address
     if url is None:
         return None
-    if settings.consul_cert_file and not settings.consul_key_file:
-        raise ConfigError("consul_cert_file", "requires {}", "consul_key_file")
-    if settings.consul_key_file and not settings.consul_cert_file:
-        raise ConfigError("consul_key_file", "requires {}", "consul_cert_file")
     return Agent(
         name="Consul",
         address=url.address,
         credentials=Credentials(settings.consul_token, settings.consul_token_file, url.user_info),
-        tls=Tls(
-            ca_file=settings.consul_ca_file,
-            ca_path=settings.consul_ca_path,
-            cert_file=settings.consul_cert_file,
-            key_file=settings.consul_key_file,
-            server_name=settings.consul_server_name,
-            skip_verify=settings.consul_skip_verify,
-        ),
+        tls=build_tls(settings, "consul_"),
         is_consul=True,
     )

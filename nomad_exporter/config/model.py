@@ -13,8 +13,9 @@ from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.settings import Settings
+from nomad_exporter.config.tls import build_tls
 from nomad_exporter.discovery.trust import Seed, needs_allow
-from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, Tls
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy
 from nomad_exporter.server.listen import Listen
 from nomad_exporter.verdicts.thresholds import Thresholds
 
@@ -128,10 +129,7 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
 
     A local agent without a name is called ``host_name``.
     """
-    if settings.cert_file and not settings.key_file:
-        raise ConfigError("cert_file", "requires {}", "key_file")
-    if settings.key_file and not settings.cert_file:
-        raise ConfigError("key_file", "requires {}", "cert_file")
+    tls = build_tls(settings)
     address = settings.address.address
     basic_auth = settings.address.user_info or settings.http_auth
     proxy = None
@@ -144,14 +142,7 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
         address=address,
         cluster=settings.cluster or DEFAULT_CLUSTER,
         credentials=Credentials(settings.token, settings.token_file, basic_auth, settings.jobs_token_file),
-        tls=Tls(
-            ca_file=settings.ca_file,
-            ca_path=settings.ca_path,
-            cert_file=settings.cert_file,
-            key_file=settings.key_file,
-            server_name=settings.server_name,
-            skip_verify=settings.skip_verify,
-        ),
+        tls=tls,
         proxy=proxy,
     )
 

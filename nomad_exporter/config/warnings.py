@@ -126,9 +126,9 @@ def about_exposed_credentials(agents: Sequence[Agent], seeds: Sequence[Seed]) ->
     for agent in (*agents, *unlisted_seeds):
         if agent.credentials == Credentials():
             continue
-        if agent.address.scheme == "http" and not agent.address.is_local:
+        if _is_unencrypted(agent):
             unencrypted.append(unique_name(agent.key, shared))
-        if agent.address.scheme == "https" and agent.tls.skip_verify:
+        if _is_unverified(agent):
             unverified.append(unique_name(agent.key, shared))
     if unencrypted:
         yield f"token or password for {format_list(unencrypted)} is sent over plain HTTP to another machine; use https"
@@ -170,12 +170,20 @@ def _find_consul_problems(settings: Settings, consul: Agent | None) -> Iterator[
         yield ConfigError("consul_token", token_problem)
     if consul.credentials == Credentials():
         return
-    if address.scheme == "http" and not address.is_local:
+    if _is_unencrypted(consul):
         problem = "has no TLS, so Consul's token or password is sent over plain HTTP to another machine; use https"
         yield ConfigError("consul_address", problem)
-    if address.scheme == "https" and consul.tls.skip_verify:
+    if _is_unverified(consul):
         problem = "switches verification off, so Consul's token or password is sent to any server; set {} instead"
         yield ConfigError("consul_skip_verify", problem, "consul_ca_file")
+
+
+def _is_unencrypted(agent: Agent) -> bool:
+    return agent.address.scheme == "http" and not agent.address.is_local
+
+
+def _is_unverified(agent: Agent) -> bool:
+    return agent.address.scheme == "https" and agent.tls.skip_verify
 
 
 def _find_token_problem(credentials: Credentials, issuer: Issuer = "Nomad") -> str:

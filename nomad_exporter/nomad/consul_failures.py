@@ -8,6 +8,9 @@ from dataclasses import replace
 
 from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason
 
+CONSUL_POLICY = 'node_prefix "" { policy = "read" } and service_prefix "" { policy = "read" }'
+"""The rules that the Consul token needs, for use in a sentence."""
+
 _CHECK_ADDRESS = (
     "Check what listens at --consul.address: Consul's HTTP API has port 8500 by default, and usually 8501 with TLS. "
     "Then correct the address, or bypass a proxy that alters responses."
@@ -55,9 +58,8 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
         "Then correct the file or the permissions; the next read uses them."
     ),
     FailureReason.UNAUTHORIZED: (
-        'Check that the Consul token exists, has not expired, and has the rules node_prefix "" { policy = "read" } and '
-        'service_prefix "" { policy = "read" }. Save its SecretID in a file, and set --consul.token-file to that file; '
-        "see docs/security.md."
+        f"Check that the Consul token exists, has not expired, and has the rules {CONSUL_POLICY}. "
+        "Save its SecretID in a file, and set --consul.token-file to that file; see docs/security.md."
     ),
     FailureReason.REDIRECT: _CHECK_ADDRESS,
     FailureReason.STATUS: (

@@ -17,7 +17,7 @@ from nomad_exporter.app.subjects import REFRESH_INTERVALS, subjects
 from nomad_exporter.jobs.checks.options import CheckOptions
 from nomad_exporter.jobs.checks.source import read_checks
 from nomad_exporter.jobs.judge.states import BROKEN, JobState
-from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.check_results import Provider, RegionChecks
 from nomad_exporter.jobs.read.endpoints.dispatched import RUNS_LIMIT
 from nomad_exporter.jobs.read.model import JobKey, Jobs
 from nomad_exporter.jobs.read.session import MAX_SINGLE_REQUESTS
@@ -36,7 +36,6 @@ from nomad_exporter.regions.store import RegionStore
 from tests.support.pages import NOW
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.work import work
-from tools.bench.check_bodies import Provider
 from tools.bench.job_model import Kind, Task
 from tools.bench.jobs import JobsAPI
 from tools.bench.services import ServicesAPI

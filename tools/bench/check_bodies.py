@@ -5,9 +5,9 @@ Each allocation has one service with an HTTP check and a TCP check, and both che
 
 from __future__ import annotations
 
-from enum import StrEnum
 from hashlib import blake2b
 
+from nomad_exporter.jobs.read.check_results import Provider
 from tools.bench.job_allocations import Body
 from tools.bench.job_bodies import specification
 from tools.bench.job_model import NANOSECONDS, Job
@@ -22,13 +22,6 @@ _UPDATE = {"HealthCheck": "checks", "HealthyDeadline": 300 * NANOSECONDS}
 
 _SKIPPED_FIELDS = dict.fromkeys((f"Skipped{number}" for number in range(220)), None)
 """Stands in for the fields that the exporter skips, with which an allocation of Nomad 2.0.5 has 9 kB."""
-
-
-class Provider(StrEnum):
-    """What runs the checks of a service."""
-
-    NOMAD = "nomad"
-    CONSUL = "consul"
 
 
 def with_job(allocation: Body, job: Job, provider: Provider) -> Body:

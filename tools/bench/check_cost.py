@@ -20,6 +20,7 @@ from nomad_exporter.app.process import GC_THRESHOLDS
 from nomad_exporter.conclusions.region_checks import checks_age
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.config.parsers import agent_url, consul_url
+from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure
@@ -31,7 +32,6 @@ from tests.simulation.runtime import runtime_on
 from tests.simulation.transport import LATENCY_SECONDS
 from tests.support.pages import get
 from tests.support.settings import settings
-from tools.bench.check_bodies import Provider
 from tools.bench.job_cost import SCRAPE_HEADERS
 from tools.bench.jobs_server import JobsServer
 from tools.bench.polling import INTERVAL, Figures

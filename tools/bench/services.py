@@ -8,8 +8,8 @@ from functools import partial
 from urllib.parse import parse_qsl
 
 from nomad_exporter.base.clock import Clock
+from nomad_exporter.jobs.read.check_results import Provider
 from tools.bench import check_bodies
-from tools.bench.check_bodies import Provider
 from tools.bench.job_allocations import Body, allocations
 from tools.bench.job_model import NANOSECONDS, Job, Kind, make_job
 from tools.bench.jobs import JobsAPI, Query, encode

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from nomad_exporter.base.text import format_list
+from nomad_exporter.base.text import MAX_LISTED, format_list
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
@@ -26,7 +26,8 @@ def _of_region(region: RegionKey, known: JudgedJobs) -> Iterator[Problem]:
     jobs = known.tally.with_unknown_checks
     unknown = find_unknown_checks(checks, known.tally)
     if unknown:
-        affected = f" Affected: {format_list([str(judged.job.key) for judged in jobs])}." if jobs else ""
+        names = [str(judged.job.key) for judged in jobs[:MAX_LISTED]]
+        affected = f" Affected: {format_list(names, omitted=len(jobs) - len(names))}." if jobs else ""
         yield Problem(
             kind=Kind.CHECKS_UNKNOWN,
             region=region,

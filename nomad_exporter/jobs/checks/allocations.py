@@ -11,8 +11,8 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.jobs.read.check_results import Provider
-from nomad_exporter.jobs.read.endpoints.fields import Count, Name, Nanoseconds, escape, job_key, shown, to_seconds
-from nomad_exporter.jobs.read.endpoints.restless import ALLOCATIONS_INDEX, ALLOCATIONS_PATH, is_filter_rejected
+from nomad_exporter.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH, AllocationEntry, read_if_changed
+from nomad_exporter.jobs.read.endpoints.fields import Name, escape, job_key, shown, to_seconds
 from nomad_exporter.jobs.read.model import Capability, JobKey
 from nomad_exporter.jobs.read.options import JobOptions
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
@@ -64,17 +64,14 @@ def read_allocations(
     session: JobSession, providers: frozenset[Provider], options: JobOptions, previous: AllocationList
 ) -> AllocationList | Failure:
     """Return the allocations with checks. Return ``previous`` if the index shows that no allocation has changed."""
-    if previous.index is not None and providers == previous.providers:
-        index = session.get(ALLOCATIONS_INDEX)
-        if isinstance(index, Failure):
-            return index
-        if index == previous.index:
-            return previous
-    outcome = session.get(list_request(_has_checks(providers), providers, options))
-    if is_filter_rejected(outcome):
-        # The details of each job then show whether it has checks.
-        return session.get(list_request(_IS_RUNNING, providers, options))
-    return outcome
+    outcome = read_if_changed(
+        session,
+        previous.index if providers == previous.providers else None,
+        list_request(_has_checks(providers), providers, options),
+        # With all running allocations, the details of each job show whether it has checks.
+        fallback=list_request(_IS_RUNNING, providers, options),
+    )
+    return previous if outcome is None else outcome
 
 
 def is_provider_used(session: JobSession, provider: Provider) -> bool | Failure:
@@ -100,49 +97,29 @@ def list_request(expression: str, providers: frozenset[Provider], options: JobOp
     return JobRequest(path, partial(_decode, providers, options), Capability.READ_JOB, accepts_gzip=True)
 
 
-class _DeploymentStatus(Struct, gc=False, rename="pascal"):
-    canary: bool = False
-    healthy: bool | None = None
-
-
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+class _Entry(AllocationEntry, kw_only=True):
     id: Name = msgspec.field(name="ID")
     namespace: Name
     job_id: Name = msgspec.field(name="JobID")
     job_type: Name = ""
-    job_version: Count = 0
-    task_group: Name = ""
-    node_id: Name = msgspec.field(name="NodeID", default="")
-    node_name: Name = ""
-    deployment_status: _DeploymentStatus | None = None
-    create_time: Nanoseconds = 0
-    modify_time: Nanoseconds = 0
 
 
 _BODY = Decoder(list[_Entry])
-_NO_STATUS = _DeploymentStatus()
 
 
 def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -> AllocationList:
     by_id = {}
     for entry in _BODY.decode(reply.body):
-        status = entry.deployment_status or _NO_STATUS
         job = job_key(entry.namespace, entry.job_id)
-        if status.canary or entry.job_type in ("batch", "sysbatch") or not options.selects(job):
+        if entry.is_canary or entry.job_type in ("batch", "sysbatch") or not options.selects(job):
             continue
-        origin = Origin(
-            allocation_id=entry.id,
-            created=to_seconds(entry.create_time),
-            node_id=entry.node_id,
-            node_name=shown(entry.node_name or entry.node_id[:8]),
-        )
         by_id[entry.id] = Allocation(
-            origin=origin,
+            origin=entry.origin,
             job=job,
             namespace=entry.namespace,
             version=entry.job_version,
             group=shown(entry.task_group),
-            is_healthy=status.healthy,
+            is_healthy=entry.is_healthy,
             changed=to_seconds(entry.modify_time),
         )
     return AllocationList(by_id=by_id, providers=providers, index=decode_index(reply))

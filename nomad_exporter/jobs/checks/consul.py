@@ -25,7 +25,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.details import ConsulCheck, OnUpdate
 from nomad_exporter.jobs.checks.results import Absence, FailedRun, Look, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import escape, shown
-from nomad_exporter.nomad.consul_failures import consul_failure
+from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.session import NoLeader, Request, Session
@@ -54,20 +54,18 @@ _AGENT_CHECK = "serfHealth"
 _UNDEFINED = ConsulCheck(service="*", name="*", on_update=OnUpdate.REQUIRE_HEALTHY, period=20.0)
 """A check that the job does not define, such as the checks of a Connect sidecar, which run every ten seconds."""
 
-_POLICY = 'node_prefix "" { policy = "read" } and service_prefix "" { policy = "read" }'
-
 _NOTHING_VISIBLE = Failure(
     FailureReason.UNAUTHORIZED,
     "Consul lists no check of any allocation",
-    remedy=f"Consul hides what a token may not read. Set --consul.token-file to a token with {_POLICY}. Also check "
-    "that --consul.address leads to the Consul of this cluster.",
+    remedy=f"Consul hides what a token may not read. Set --consul.token-file to a token with {CONSUL_POLICY}. "
+    "Also check that --consul.address leads to the Consul of this cluster.",
 )
 
 _NOT_LISTED = Failure(
     FailureReason.UNAUTHORIZED,
     "Consul does not list the checks of some allocations",
-    remedy=f"Check that the Consul token has {_POLICY}, and that the Consul agents of the clients run and can register "
-    "services. Only the datacenter of the agent at --consul.address is read.",
+    remedy=f"Check that the Consul token has {CONSUL_POLICY}, and that the Consul agents of the clients run and can "
+    "register services. Only the datacenter of the agent at --consul.address is read.",
 )
 
 

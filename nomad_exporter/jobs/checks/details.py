@@ -17,13 +17,11 @@ from msgspec.json import Decoder
 from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList
 from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
+from nomad_exporter.jobs.read.endpoints.specification import DEFAULT_HEALTHY_DEADLINE
 from nomad_exporter.jobs.read.model import Capability, JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
-
-DEFAULT_START_SECONDS = 300.0
-"""Nomad's default ``healthy_deadline``."""
 
 _STARTS = frozenset({"Restart Signaled", "Restarting", "Started"})
 """The events of a start. A restart begins with the signal, after which the task may take long to stop."""
@@ -55,7 +53,7 @@ class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
     providers: frozenset[Provider] = frozenset()
     """The providers that run a check whose failure counts."""
     consul_checks: tuple[ConsulCheck, ...] = ()
-    start_seconds: float = DEFAULT_START_SECONDS
+    start_seconds: float = DEFAULT_HEALTHY_DEADLINE
     """How long an allocation may take to pass its checks after a start."""
     is_health_by_checks: bool = True
     """False if Nomad can call an allocation healthy before it answers, as with ``health_check = "task_states"``."""
@@ -113,9 +111,9 @@ def read_details(
         for version, id_ in previous.samples.items()
         if id_ in running and running[id_].version == version[1]
     }
-    without_sample = {(each.job, each.version): each for each in running.values()}
+    one_of_each_version = {(each.job, each.version): each for each in running.values()}
     unread = {each.id: each for each in wanted if previous.current(each) is None}
-    unread.update((each.id, each) for version, each in without_sample.items() if version not in samples)
+    unread.update((each.id, each) for version, each in one_of_each_version.items() if version not in samples)
     for allocation in unread.values():
         if not session.can_get_single:
             break
@@ -241,7 +239,7 @@ def _definition(group: _Group) -> GroupDefinition:
     return GroupDefinition(
         providers=frozenset(providers),
         consul_checks=tuple(consul_checks),
-        start_seconds=to_seconds(deadline) or DEFAULT_START_SECONDS,
+        start_seconds=to_seconds(deadline) or DEFAULT_HEALTHY_DEADLINE,
         is_health_by_checks=all(strategy.health_check == "checks" for strategy in group.strategies),
     )
 

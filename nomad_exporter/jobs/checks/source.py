@@ -89,13 +89,13 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         timeout = min(CONSUL_SECONDS, session.timeout * _CONSUL_SHARE)
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
-        targets = find_targets(checks, Provider.NOMAD)
+        targets = _find_targets(checks, Provider.NOMAD)
         looks = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
         checks = _with_looks(checks, Provider.NOMAD, targets, looks, before)
     return checks
 
 
-def find_targets(checks: Checks, provider: Provider) -> list[Target]:
+def _find_targets(checks: Checks, provider: Provider) -> list[Target]:
     """Return the allocations that are known to have checks of a provider."""
     targets = []
     for allocation in checks.allocations.by_id.values():
@@ -128,7 +128,7 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
 
 
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
-    targets = find_targets(checks, Provider.CONSUL)
+    targets = _find_targets(checks, Provider.CONSUL)
     if not targets:
         return replace(_with_looks(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
     looks, memory = ask_consul(session, targets, before.consul)

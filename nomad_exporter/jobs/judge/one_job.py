@@ -9,7 +9,7 @@ from nomad_exporter.jobs.judge.periodic import judge_periodic
 from nomad_exporter.jobs.judge.runs import judge_parameterized
 from nomad_exporter.jobs.judge.services import judge_service
 from nomad_exporter.jobs.judge.states import JobState
-from nomad_exporter.jobs.judge.verdict import JobVerdict
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JobVerdict
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import Job, JobKind
 
@@ -30,7 +30,7 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
 
 
 def _judge_by_kind(job: Job, now: float) -> JobVerdict:
-    if job.kind in (JobKind.SERVICE, JobKind.SYSTEM):
+    if job.kind in LASTING_KINDS:
         return judge_service(job, now)
     if job.kind is JobKind.BATCH:
         return judge_batch(job, now)

@@ -10,6 +10,7 @@ from nomad_exporter.jobs.judge.causes import describe_trouble, placement_cause
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.texts import format_time
+from nomad_exporter.jobs.read.endpoints.specification import DEFAULT_HEALTHY_DEADLINE
 from nomad_exporter.jobs.read.evidence import PLANNING_GRACE
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
@@ -17,8 +18,8 @@ from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 START_PATIENCE: Mapping[Cause, float] = {Cause.TEMPLATE_WAITING: 60.0, Cause.PRESTART_WAITING: 120.0}
 """For how many seconds an allocation may wait for a template or a prestart task before it counts as not starting."""
 
-DEFAULT_START_PATIENCE = 300.0
-"""For how many seconds an allocation may wait for anything else. This is Nomad's default ``healthy_deadline``."""
+DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
+"""For how many seconds an allocation may wait for anything else."""
 
 NEW_VERSION_SECONDS = 600.0
 """If a task begins to fail within so many seconds of a new version, the message mentions that version."""

@@ -9,7 +9,7 @@ from enum import StrEnum
 from nomad_exporter.jobs.judge.check_gaps import find_unknown_checks
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition
-from nomad_exporter.jobs.judge.verdict import JudgedJobs, Tally, severity_rank
+from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJobs, Tally, severity_rank
 from nomad_exporter.jobs.read.check_results import Omission
 from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.report.entries import MAX_ENTRIES
@@ -34,9 +34,9 @@ class Aspect(StrEnum):
 
 _KINDS: Mapping[Aspect, frozenset[JobKind]] = {
     Aspect.ALLOCATIONS: frozenset(JobKind),
-    Aspect.DEPLOYMENTS: frozenset({JobKind.SERVICE, JobKind.SYSTEM}),
+    Aspect.DEPLOYMENTS: frozenset(LASTING_KINDS),
     Aspect.SCHEDULES: frozenset({JobKind.PERIODIC}),
-    Aspect.SERVICE_CHECKS: frozenset({JobKind.SERVICE, JobKind.SYSTEM}),
+    Aspect.SERVICE_CHECKS: frozenset(LASTING_KINDS),
     Aspect.SYSTEM_JOB_NODES: frozenset({JobKind.SYSTEM}),
 }
 """The kinds of jobs that have each aspect."""

@@ -10,10 +10,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
+from nomad_exporter.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.jobs.read.endpoints.fields import (
-    Count,
     Name,
-    Nanoseconds,
     escape,
     filter_text,
     job_path,
@@ -104,41 +103,24 @@ class _TaskState(Struct, gc=False, rename="pascal"):
     events: Annotated[list[Event], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
 
 
-class _DeploymentStatus(Struct, gc=False, rename="pascal"):
-    canary: bool = False
-    healthy: bool | None = None
-
-
 class _Transition(Struct, gc=False, rename="pascal"):
     migrate: bool | None = None
 
 
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
-    id: Name = msgspec.field(name="ID", default="")
+class _Entry(AllocationEntry, kw_only=True):
     name: str = ""
-    task_group: Name = ""
-    node_id: Name = msgspec.field(name="NodeID", default="")
-    node_name: Name = ""
     desired_status: Name
     client_status: Name
     client_description: str = ""
     desired_transition: _Transition | None = None
-    deployment_status: _DeploymentStatus | None = None
     followup_eval_id: str = msgspec.field(name="FollowupEvalID", default="")
     task_states: dict[Name, _TaskState] | None = None
-    job_version: Count = 0
     create_index: int = 0
     modify_index: int = 0
-    create_time: Nanoseconds = 0
-    modify_time: Nanoseconds = 0
-
-    @property
-    def is_canary(self) -> bool:
-        return self.deployment_status is not None and self.deployment_status.canary
 
     @property
     def is_unhealthy(self) -> bool:
-        return self.deployment_status is not None and self.deployment_status.healthy is False
+        return self.is_healthy is False
 
     @property
     def has_timed_out(self) -> bool:
@@ -197,12 +179,7 @@ def _last(chain: Sequence[_Entry]) -> _Entry:
 
 
 def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Context) -> Allocation:
-    origin = Origin(
-        allocation_id=entry.id,
-        created=to_seconds(entry.create_time),
-        node_id=entry.node_id,
-        node_name=shown(entry.node_name or entry.node_id[:8]),
-    )
+    origin = entry.origin
     states = {shown(name): state for name, state in (entry.task_states or {}).items()}
     if not states and entry.client_status == "pending":
         states = dict.fromkeys(inherited, _TaskState("pending"))  # The client has not reported yet.

@@ -14,16 +14,13 @@ import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
 
+from nomad_exporter.jobs.read.endpoints.allocation_lists import ALLOCATIONS_PATH, read_if_changed
 from nomad_exporter.jobs.read.endpoints.fields import escape, job_key
 from nomad_exporter.jobs.read.model import Capability, JobKey
 from nomad_exporter.jobs.read.session import JobRequest, JobSession
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.regions.headers import decode_index
-
-ALLOCATIONS_PATH = "/v1/allocations?namespace=*&task_states=false"
-
-ALLOCATIONS_INDEX = JobRequest(f"{ALLOCATIONS_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
 
 _IS_LIVE = '(ClientStatus == "running" or ClientStatus == "pending")'
 _IS_WAITING = 't.State == "pending" and ClientStatus == "running"'
@@ -48,22 +45,15 @@ class Restless:
 
 def read_restless(session: JobSession, namespaces: frozenset[str], previous: Restless) -> Restless | Failure:
     """Return the restless allocations. Return ``previous`` if the index shows that no allocation has changed."""
-    if previous.index is not None and previous.is_current and namespaces == previous.namespaces:
-        index = session.get(ALLOCATIONS_INDEX)
-        if isinstance(index, Failure):
-            return index
-        if index == previous.index:
-            return previous
-    outcome = session.get(_request(_IS_RESTLESS, namespaces))
-    if is_filter_rejected(outcome):
-        # Then every live allocation deserves a look.
-        return session.get(_request(_IS_LIVE, namespaces))
-    return outcome
-
-
-def is_filter_rejected(outcome: object) -> bool:
-    """Return whether Nomad has rejected a filter. Before 1.4.14, 1.5.10 and 1.6.3, filters have no ``any``."""
-    return isinstance(outcome, Failure) and outcome.reason is FailureReason.STATUS and outcome.status == 400
+    is_comparable = previous.is_current and namespaces == previous.namespaces
+    outcome = read_if_changed(
+        session,
+        previous.index if is_comparable else None,
+        _request(_IS_RESTLESS, namespaces),
+        # If Nomad cannot select the restless allocations, every live allocation deserves a look.
+        fallback=_request(_IS_LIVE, namespaces),
+    )
+    return previous if outcome is None else outcome
 
 
 def _request(expression: str, namespaces: frozenset[str]) -> JobRequest[Restless]:

@@ -21,6 +21,9 @@ from nomad_exporter.nomad.reply import Reply
 CRONS_LIMIT = 100
 """The maximum number of cron expressions of a job."""
 
+DEFAULT_HEALTHY_DEADLINE = 300.0
+"""The seconds that Nomad gives an allocation to become healthy, unless the job sets a ``healthy_deadline``."""
+
 
 class Lifecycle(Enum):
     """When a task is meant to run."""
