@@ -52,7 +52,8 @@ class Subject(Generic[A, J, M]):
     annotate: Callable[[RegionKey, A], A] = _unchanged
     """Adds to an answer what only the exporter knows, such as the names that discovery has given to nodes.
 
-    If there is nothing to add, the function must return the same object, so that the answer is not rendered again.
+    If ``judge`` recognizes an unchanged answer by its identity, the function must return the same object when it has
+    nothing to add. Otherwise the answer is rendered again.
     """
     annotates_from: Source[Any] | None = None
     """The subject from which ``annotate`` takes what it adds. After each of its reads, this subject is judged again."""

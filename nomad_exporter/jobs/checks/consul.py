@@ -23,7 +23,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.details import ConsulCheck, OnUpdate
-from nomad_exporter.jobs.checks.results import Absence, FailedRun, Look, Sighting, Target
+from nomad_exporter.jobs.checks.results import Absence, FailedRun, Observation, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import escape, shown
 from nomad_exporter.nomad.consul_failures import CONSUL_POLICY, consul_failure
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -38,7 +38,10 @@ LONG_LIST_SECONDS = 55.0
 """The time after which the long list is read again. Only that list shows that passing checks still exist."""
 
 MAX_NAMED = 200
-"""How many allocations the request for the short list may name. A region with no more always gets the long list."""
+"""How many allocations the request for the short list may name.
+
+A region with at most this many allocations always gets the long list.
+"""
 
 BODY_LIMIT = 64 * MIB
 """The maximum size of a list. A check has about 350 bytes, and up to 4 kB more for its output."""
@@ -89,7 +92,7 @@ class ConsulMemory:
 
 def ask_consul(
     session: Session, targets: Collection[Target], before: ConsulMemory
-) -> tuple[dict[str, Look], ConsulMemory]:
+) -> tuple[dict[str, Observation], ConsulMemory]:
     """Return what Consul says about each allocation, by the allocation's ID, and the memory for the next read."""
     now = session.began
     ids = [target.allocation.id for target in targets]
@@ -101,7 +104,7 @@ def ask_consul(
         # Anything can happen to the checks while Consul does not answer, so the next read gets the long list.
         return dict.fromkeys(ids, consul_failure(listed)), replace(before, passing={})
 
-    looks = {}
+    observations = {}
     passing = {}
     for target in targets:
         id_ = target.allocation.id
@@ -109,20 +112,20 @@ def ask_consul(
         # The short list leaves out the passing checks of these allocations.
         known_agent = None if is_long else before.passing.get(id_)
         agent = checks[0].node if checks else known_agent
-        look = _look(target, agent, checks, listed, now)
-        is_passing = isinstance(look, Sighting) and look.passed_at is not None
+        observation = _observe(target, agent, checks, listed, now)
+        is_passing = isinstance(observation, Sighting) and observation.passed_at is not None
         if is_passing and not known_agent and _lacks_a_service(target, checks):
-            look = Absence(_NOT_LISTED)
+            observation = Absence(_NOT_LISTED)
         elif is_passing and agent:
             passing[id_] = agent
-        looks[id_] = look
+        observations[id_] = observation
     memory = ConsulMemory(
         passing=passing,
         long_list_read=now if is_long else before.long_list_read,
         knows_region=before.knows_region or any(id_ in listed.by_allocation for id_ in ids),
         knows_others=bool(listed.by_allocation),
     )
-    return looks, memory
+    return observations, memory
 
 
 def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory) -> _Listed | Failure | None:
@@ -143,13 +146,13 @@ def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory)
 
 
 def _lacks_a_service(target: Target, checks: Sequence[_Check]) -> bool:
-    """Return whether a service with a check that counts is missing, as it is if the token may read only the others."""
+    """Return whether Consul leaves out a checked service of the allocation, as it does if the token may not read it."""
     listed = {check.service_name for check in checks}
     defined = {each.service for each in target.definition.consul_checks if each.on_update != OnUpdate.IGNORE}
     return not all(any(fnmatchcase(name, pattern) for name in listed) for pattern in defined - listed)
 
 
-def _look(target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant) -> Look:
+def _observe(target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant) -> Observation:
     """Return what the list says about an allocation whose services are registered with this Consul ``agent``."""
     if not listed.by_allocation:
         return _NOTHING_VISIBLE
@@ -173,8 +176,8 @@ def _dead_agent(agent: str) -> Failure:
     return Failure(
         FailureReason.UNREACHABLE,
         f"the Consul agent {shown(agent)} is not alive",
-        remedy="Start the Consul agent, or restore its network (consul members). Until then, Consul gives out none of "
-        "the services on that machine.",
+        remedy="Start the Consul agent, or restore its network (consul members). Until then, Consul's DNS returns "
+        "none of the services on that machine.",
     )
 
 

@@ -84,7 +84,8 @@ class KnownDetails:
     samples: Mapping[Version, str] = field(default_factory=dict)
     """The ID of the allocation that stands for a version of a job.
 
-    A purged job begins again with version 0, so a version is known only for as long as its sample runs.
+    If a job is purged and submitted again, its versions begin at 0 again. So a version's definition is kept only while
+    the allocation from which it was read still runs.
     """
 
     def definition_of(self, allocation: Allocation) -> GroupDefinition | None:
@@ -223,7 +224,7 @@ def _is_judged_since(start: float, status: _DeploymentStatus | None, group: Grou
 
 
 def _definition(group: _Group) -> GroupDefinition:
-    # The services of a task that is meant to end come and go.
+    # A task that is meant to end, such as a prestart task, takes its services with it. So its checks do not count.
     lasting_tasks = [task for task in group.tasks or () if task.lifecycle is None or task.lifecycle.sidecar]
     services = [*(group.services or ()), *(service for task in lasting_tasks for service in task.services or ())]
     providers = set()

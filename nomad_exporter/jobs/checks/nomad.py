@@ -15,7 +15,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.checks.options import CheckOptions
-from nomad_exporter.jobs.checks.results import Absence, FailedRun, Look, Results, Sighting, Target
+from nomad_exporter.jobs.checks.results import Absence, FailedRun, Observation, Results, Sighting, Target
 from nomad_exporter.jobs.read.endpoints.fields import Count, Name, escape, shown
 from nomad_exporter.jobs.read.session import has_time_for_single
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -27,7 +27,7 @@ MAX_REQUESTS = 500
 """How many allocations one read asks about. A request costs a server about 1.4 ms of CPU."""
 
 MAX_URGENT = MAX_REQUESTS // 2
-"""How many of these may go out of turn, so that the other allocations always get their turn."""
+"""How many requests of a read are reserved for urgent allocations. The rest go to those that have waited longest."""
 
 CLIENT_SECONDS = 2.0
 """The timeout of one request. A server waits 18 seconds for a frozen client."""
@@ -52,31 +52,31 @@ _NOT_CONNECTED = Failure(FailureReason.STATUS, "not connected to the servers", s
 
 def ask_clients(
     session: Session, targets: Collection[Target], results: Results, options: CheckOptions
-) -> dict[str, Look]:
+) -> dict[str, Observation]:
     """Return what the clients say about the allocations whose turn it is, by the ID of the allocation.
 
     After a timeout, the client is not asked again in this read, and all its allocations get that failure.
     """
     session.request_timeout = CLIENT_SECONDS
-    looks: dict[str, Look] = {}
+    observations: dict[str, Observation] = {}
     timeouts: dict[str, Failure] = {}
     for target in _choose_targets(targets, results, options, session.began):
         origin = target.allocation.origin
         if origin.node_id in timeouts:
             continue
-        # A request with too little time would blame the end of the read on a client.
+        # A request near the end of the read would time out, and a healthy client would look frozen.
         if not has_time_for_single(session):
             break
-        look = _ask(session, target, options)
-        looks[origin.allocation_id] = look
-        if isinstance(look, Failure) and look.reason is FailureReason.TIMEOUT:
-            timeouts[origin.node_id] = look
+        observation = _ask(session, target, options)
+        observations[origin.allocation_id] = observation
+        if isinstance(observation, Failure) and observation.reason is FailureReason.TIMEOUT:
+            timeouts[origin.node_id] = observation
     origins = (target.allocation.origin for target in targets)
     skipped = {origin.allocation_id: timeouts[origin.node_id] for origin in origins if origin.node_id in timeouts}
-    return looks | skipped
+    return observations | skipped
 
 
-def _ask(session: Session, target: Target, options: CheckOptions) -> Look:
+def _ask(session: Session, target: Target, options: CheckOptions) -> Observation:
     client = target.allocation.origin.node_name
     outcome = session.get(_request(target), with_jobs_token=options.may_pass_on_jobs_token)
     if outcome is None:

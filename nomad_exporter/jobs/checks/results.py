@@ -40,7 +40,7 @@ class FailedRun(Struct, frozen=True, kw_only=True, gc=False):
     service: str
     name: str
     time: float
-    """When the run took place, or else when it was seen, in seconds on any steady clock."""
+    """When Nomad ran the check, or when the exporter saw the result in Consul. Only differences of times are used."""
     period: float = 0.0
     """Two failures whose times are further apart than this are different runs."""
     is_warning: bool = False
@@ -51,7 +51,7 @@ class Sighting(Struct, frozen=True, gc=False):
 
     failed: tuple[FailedRun, ...] = ()
     passed_at: float | None = None
-    """If all checks pass, a Unix time before which none of their newest runs took place."""
+    """The earliest Unix time at which the passing checks can have last run. None unless all checks pass."""
 
 
 class Absence(Struct, frozen=True, gc=False):
@@ -60,7 +60,7 @@ class Absence(Struct, frozen=True, gc=False):
     failure: Failure
 
 
-Look = Sighting | Absence | Failure
+Observation = Sighting | Absence | Failure
 """The outcome of an attempt to see the checks of an allocation."""
 
 
@@ -86,7 +86,7 @@ class Standing(Enum):
     FAILED_ONCE = auto()
     FAILING = auto()
     UNDECIDED = auto()
-    """Nothing was seen yet, or only a failure that may be the first or the hundredth."""
+    """The checks were never seen passing, and have not been seen failing twice. So their result is unknown."""
 
 
 class Result(Struct, frozen=True, kw_only=True, gc=False):
@@ -112,23 +112,26 @@ class _Start(Enum):
     UNKNOWN = auto()
 
 
-def next_result(target: Target, look: Look, previous: Result | None, details: KnownDetails, now: Instant) -> Result:
+def next_result(
+    target: Target, observation: Observation, previous: Result | None, details: KnownDetails, now: Instant
+) -> Result:
     """Return the result of an allocation after an attempt to see its checks."""
     before = previous or Result(asked=now)
-    if isinstance(look, Absence):
+    if isinstance(observation, Absence):
         is_normal = target.awaits_health(now) and before.standing is not Standing.FAILING
-        look = Sighting() if is_normal else look.failure
-    if isinstance(look, Failure):
-        return replace(before, asked=now, failure=look)
-    if look.passed_at is not None:
-        return Result(asked=now, answered=now, standing=Standing.PASSING, passed_at=look.passed_at)
-    streaks = _next_streaks(before, look.failed, now)
+        observation = Sighting() if is_normal else observation.failure
+    if isinstance(observation, Failure):
+        return replace(before, asked=now, failure=observation)
+    if observation.passed_at is not None:
+        return Result(asked=now, answered=now, standing=Standing.PASSING, passed_at=observation.passed_at)
+    streaks = _next_streaks(before, observation.failed, now)
     standing = _standing(streaks, before, _find_start(target, before, details, now))
     return Result(asked=now, answered=now, standing=standing, streaks=streaks, passed_at=before.passed_at)
 
 
 def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[Streak, ...]:
-    # A check may have passed while it could not be seen, so only a fault outlasts such a gap.
+    # After a failed read, the check may have passed unseen. So failures are counted anew, unless the allocation was
+    # already failing.
     is_continued = before.failure is None or before.standing is Standing.FAILING
     earlier = {streak.first.check_id: streak for streak in before.streaks} if is_continued else {}
     streaks = []
@@ -156,7 +159,7 @@ def needs_details(target: Target, result: Result, now: Instant) -> bool:
 
 
 def _find_start(target: Target, before: Result, known: KnownDetails, now: Instant) -> _Start:
-    """Return whether the last start of an allocation is over. It is when the checks have passed, or had time to."""
+    """Return whether an allocation is still starting. A start ends when the checks pass, or at its deadline."""
     if not target.has_changed_lately(now):
         return _Start.OVER
     details = known.current(target.allocation)

@@ -16,7 +16,15 @@ from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_
 from nomad_exporter.jobs.checks.details import KnownDetails, read_details
 from nomad_exporter.jobs.checks.nomad import ask_clients
 from nomad_exporter.jobs.checks.options import CheckOptions
-from nomad_exporter.jobs.checks.results import Look, Result, Results, Standing, Target, needs_details, next_result
+from nomad_exporter.jobs.checks.results import (
+    Observation,
+    Result,
+    Results,
+    Standing,
+    Target,
+    needs_details,
+    next_result,
+)
 from nomad_exporter.jobs.read.check_results import Omission, Provider
 from nomad_exporter.jobs.read.session import JobSession, is_token_at_fault
 from nomad_exporter.jobs.read.source import is_too_old
@@ -90,8 +98,8 @@ def read_checks(session: Session, options: CheckOptions, previous: Checks | None
         checks = _with_consul(checks, session.branch(options.consul, timeout), options, before)
     if Provider.NOMAD in providers:
         targets = _find_targets(checks, Provider.NOMAD)
-        looks = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
-        checks = _with_looks(checks, Provider.NOMAD, targets, looks, before)
+        observations = ask_clients(session, targets, before.results.get(Provider.NOMAD, {}), options)
+        checks = _with_observations(checks, Provider.NOMAD, targets, observations, before)
     return checks
 
 
@@ -130,17 +138,17 @@ def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant)
 def _with_consul(checks: Checks, session: Session, options: CheckOptions, before: Checks) -> Checks:
     targets = _find_targets(checks, Provider.CONSUL)
     if not targets:
-        return replace(_with_looks(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
-    looks, memory = ask_consul(session, targets, before.consul)
+        return replace(_with_observations(checks, Provider.CONSUL, [], {}, before), consul=before.consul)
+    observations, memory = ask_consul(session, targets, before.consul)
     checks = replace(checks, consul=memory)
     is_whole_region = not (options.jobs.only_id or options.jobs.only_namespace)
     if is_whole_region and memory.is_other_consul and not all(target.awaits_health(checks.began) for target in targets):
         return replace(checks, omissions={**checks.omissions, Provider.CONSUL: Omission.OTHER_CONSUL})
-    return _with_looks(checks, Provider.CONSUL, targets, looks, before)
+    return _with_observations(checks, Provider.CONSUL, targets, observations, before)
 
 
-def _with_looks(
-    checks: Checks, provider: Provider, targets: list[Target], looks: Mapping[str, Look], before: Checks
+def _with_observations(
+    checks: Checks, provider: Provider, targets: list[Target], observations: Mapping[str, Observation], before: Checks
 ) -> Checks:
     """Return ``checks`` with the results of a provider. An allocation that was not looked at keeps its result."""
     earlier = before.results.get(provider, {})
@@ -148,8 +156,8 @@ def _with_looks(
     results = {id_: each for id_, each in earlier.items() if id_ in running or _may_return(each, checks.began)}
     for target in targets:
         id_ = target.allocation.id
-        if id_ in looks:
-            results[id_] = next_result(target, looks[id_], earlier.get(id_), checks.details, checks.began)
+        if id_ in observations:
+            results[id_] = next_result(target, observations[id_], earlier.get(id_), checks.details, checks.began)
     return replace(checks, results={**checks.results, provider: results})
 
 

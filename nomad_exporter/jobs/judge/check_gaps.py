@@ -39,7 +39,7 @@ OMISSIONS: Mapping[Omission, OmissionRow] = {
     ),
 }
 
-_WAIT = Remedy("Wait for the next reads. A check that has failed at its first sighting must run a second time.")
+_WAIT = Remedy("Wait for the next reads. If a check was failing when it was first read, it must run a second time.")
 
 
 class UnknownChecks(NamedTuple):

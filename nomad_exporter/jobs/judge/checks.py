@@ -24,7 +24,7 @@ _STATES_THAT_EXPLAIN = frozenset({JobState.DEPLOYMENT_FAILED, JobState.DEPLOYMEN
 """The states that say why checks fail, and so say more than ``CHECKS_FAILING``."""
 
 _DEFAULT_NAME = 'service: "'
-"""What the name begins with that Nomad gives to a check without a name."""
+"""If a check has no name, Nomad gives it a name that begins with this text."""
 
 
 class _Fault(NamedTuple):
@@ -36,7 +36,7 @@ class _Fault(NamedTuple):
 
     @property
     def running(self) -> int:
-        """The running allocations. The list of checks lacks those of a version that has no checks."""
+        """The number of running allocations, including those of an older version of the job that has no checks."""
         return max(self.checks.allocations, self.group.running or 0)
 
     @property
@@ -60,7 +60,7 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
         return replace(verdict, explanation=join_fragments(verdict.explanation, unknown or passing))
 
     explanation = join_fragments(verdict.explanation, unknown, _describe_fault(job, fault))
-    # Allocations that never became healthy are the business of their deployment, which fails or is rolled back.
+    # If the failing allocations never became healthy, their deployment will fail, and that has an alert of its own.
     is_of_deployment = job.deployment and not fault.checks.was_healthy and fault.condition is Condition.DEGRADED
     if fault.condition.rank < verdict.condition.rank and not is_of_deployment:
         verdict = _worsened(verdict, job, fault)

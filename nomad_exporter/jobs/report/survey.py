@@ -149,6 +149,6 @@ def _find_partial_gap(known: JudgedJobs, tally: Tally, selection: JobSelection) 
 
 def _find_gap_in_checks(known: JudgedJobs, tally: Tally) -> JobsGap | None:
     """Return why it is unknown whether selected services answer, or None if that is known or not monitored."""
-    # Whoever monitors checks relies on a no for a failing check, so an unknown result is no yes.
+    # An unknown result may hide a failing check, so the answer must not be yes.
     unknown = find_unknown_checks(known.jobs.checks, tally)
     return JobsGap(GapReason.CHECKS_UNKNOWN, unknown.cause, unknown.remedy) if unknown else None

@@ -80,6 +80,6 @@ def _needs_more_reads(checks: RegionChecks) -> bool:
 
 
 def _blame_time(checks: RegionChecks) -> RegionChecks:
-    """Give the results that only need more reads the remedy of a check. The exporter's remedy is to wait."""
+    """Return the results with a timeout as the failure of those that are still unknown, because the command ends."""
     by_job = {key: JobChecks(job.groups, job.failure or _OUT_OF_TIME) for key, job in checks.by_job.items()}
     return replace(checks, by_job=by_job)

@@ -90,7 +90,10 @@ def test_checks_of_a_dead_agent_are_unknown(server, web, has_left):
     server.consul_hides = [f"consul-{web[1].node}"] if has_left else []
     job = server.read_job()
     assert (job.groups[0].passing, job.unknown) == (1, 1)
-    assert has_left or job.failure.detail == f"the Consul agent consul-{web[1].node} is not alive"
+    # Without any entry of the agent, only the short list leaves the exporter knowing which agent is meant.
+    is_agent_known = not has_left or len(server.allocations) > MAX_NAMED
+    is_dead = f"the Consul agent consul-{web[1].node} is not alive"
+    assert job.failure.detail == (is_dead if is_agent_known else "Consul does not list the checks of some allocations")
 
 
 @pytest.mark.parametrize(("check_id", "is_of_agent"), [("_node_maintenance", True), ("_service_maintenance:x", False)])
