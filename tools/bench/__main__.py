@@ -15,15 +15,24 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from statistics import median
+from statistics import median, median_low
 
 import trustme
 
 from tests.support import dashboards
 from tools import rules
-from tools.bench import broken_jobs, check_cost, fleet, job_cost, panel_cost, rule_cost, rule_series, serving
+from tools.bench import (
+    broken_jobs,
+    check_cost,
+    discovered,
+    fleet,
+    job_cost,
+    panel_cost,
+    rule_cost,
+    rule_series,
+    serving,
+)
 from tools.bench.polling import Figures, measure_fleet, measure_requests
-from tools.bench.region import measure_discovered
 from tools.bench.rest import measure_rest
 
 CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
@@ -31,6 +40,9 @@ CLIENT, SERVER = "2.0.5/healthy/c1-client", "2.0.5/healthy/s2-leader"
 
 TLS_CLIENTS = 1000
 """The size of the fleet over TLS: a larger one keeps a core busy for minutes with its first handshakes."""
+
+CHURN = 20
+"""How many nodes are replaced every five seconds in the row about replacements."""
 
 PAGE_SECONDS = 3.0
 """How long each page is requested."""
@@ -73,7 +85,7 @@ def measure_agents(repeats: int, other: Path | None) -> Table:
 
 
 def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Path, other: Path | None) -> Table:
-    """Measure fleets of clients, as they are listed, hang, are polled less often or discovered, and requests alone.
+    """Measure fleets of clients, as they are listed, hang or are polled less often, and requests alone.
 
     If there is an ``other`` build, each fleet is measured with that build directly afterwards.
     """
@@ -85,9 +97,6 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
         fleets[f"{max(sizes):,}, health every 15s"] = partial(
             measure_fleet, config(max(sizes)), seconds, "--poll.client-health-interval", "15s"
         )
-        for name, churn in {"discovered": 0, "discovered, 4 replaced each second": 20}.items():
-            measure = partial(measure_discovered, SERVER, port, max(sizes), churn, folder, seconds)
-            fleets[f"{max(sizes):,}, {name}"] = measure
         over_tls = fleet.write_config(folder, tls_port, TLS_CLIENTS, ca=ca)
         fleets[f"{TLS_CLIENTS:,}, over TLS"] = partial(measure_fleet, over_tls, seconds)
 
@@ -98,6 +107,30 @@ def measure_polls(sizes: Sequence[int], repeats: int, seconds: float, folder: Pa
                 measurements[f"{name}, {serving.OTHER_BUILD}"] = partial(measure, build=other)
         measurements["requests alone"] = partial(measure_requests, port)
         return repeat(measurements, repeats)
+
+
+def measure_discovered(sizes: Sequence[int], repeats: int, other: Path | None) -> Table:
+    """Measure discovered fleets of these sizes, also with the ``other`` build. The largest fleet then fails by half."""
+    return repeat_together(partial(_measure_discovered_once, sizes, other), repeats)
+
+
+def _measure_discovered_once(sizes: Sequence[int], other: Path | None) -> Mapping[str, Figures]:
+    rows: dict[str, Figures] = {}
+    for size in sizes:
+        name = f"{size:,}"
+        with discovered.running_setup(SERVER, CLIENT, size) as setup:
+            rows[name] = {**discovered.measure_cost(setup), **discovered.measure_delays(setup)}
+            if size == max(sizes):
+                rows[f"{name}, half frozen"] = discovered.measure_mass_failure(setup, fleet.Fault.FROZEN)
+        if other:
+            with discovered.running_setup(SERVER, CLIENT, size, build=other) as setup:
+                reference = discovered.measure_cost(setup)
+            rows[name] = {**rows[name], f"of {serving.OTHER_BUILD}": rows[name]["cores"] / reference["cores"]}
+            rows[f"{name}, {serving.OTHER_BUILD}"] = reference
+    middle = median_low(sizes)
+    with discovered.running_setup(SERVER, CLIENT, middle, churn=CHURN) as setup:
+        rows[f"{middle:,}, 4 replaced each second"] = discovered.measure_cost(setup)
+    return rows
 
 
 def measure_jobs(sizes: Sequence[int], repeats: int) -> Table:
@@ -270,6 +303,10 @@ def _measure_agent_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return tables
 
 
+def _measure_discovered_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    return {"Discovered clients": measure_discovered(arguments.discovered, arguments.repeats, arguments.other)}
+
+
 def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return {
         "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
@@ -296,6 +333,8 @@ def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
 
 
 def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    if arguments.only_discovered:
+        return _measure_discovered_tables(arguments)
     if arguments.only_jobs:
         return _measure_job_tables(arguments)
     if arguments.only_checks:
@@ -306,6 +345,7 @@ def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
         return _measure_panel_tables(arguments)
     return (
         _measure_agent_tables(arguments)
+        | _measure_discovered_tables(arguments)
         | _measure_job_tables(arguments)
         | _measure_rule_tables(arguments)
         | _measure_panel_tables(arguments)
@@ -317,13 +357,19 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tools.bench", description=__doc__)
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=20.0, help="how long each fleet is polled")
-    parser.add_argument("--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of fleets")
+    parser.add_argument(
+        "--clients", type=int, nargs="+", default=[1, 200, 1000, 5000, 10000], help="sizes of listed fleets"
+    )
+    parser.add_argument(
+        "--discovered", type=int, nargs="+", default=[1000, 5000, 20000], help="sizes of discovered fleets"
+    )
     parser.add_argument("--jobs", type=int, nargs="+", default=[1000, 10000], help="numbers of jobs")
     parser.add_argument(
         "--allocations", type=int, nargs="+", default=[1000, 10000], help="numbers of allocations with service checks"
     )
     parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
     only = parser.add_mutually_exclusive_group()
+    only.add_argument("--only-discovered", action="store_true", help="measure only the table about discovered fleets")
     only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
     only.add_argument("--only-checks", action="store_true", help="measure only the table about service checks")
     only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")

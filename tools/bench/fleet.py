@@ -2,7 +2,7 @@
 
 One process serves all agents, each at an address of its own in 127.0.0.0/8. ``python -m tools.bench.fleet RECORDING``
 prints the port, and ends with its standard input. With a certificate and its key in one file as second argument, the
-agents speak TLS.
+agents speak TLS. A line of input such as ``dead 0 20`` lets the agents with the numbers 0 to 19 fail.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ import resource
 import ssl
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from enum import StrEnum
 from pathlib import Path
-from typing import cast
+from typing import IO, NamedTuple, cast
 
 import uvloop
 
@@ -29,6 +30,26 @@ from tools.bench.nodes import node_id
 
 Responses = dict[bytes, Iterator[bytes]]
 """The responses to each path, in turn without end."""
+
+
+class Fault(StrEnum):
+    """How an agent fails."""
+
+    DEAD = "dead"
+    """It resets every connection."""
+    FROZEN = "frozen"
+    """It accepts requests, and never responds."""
+
+
+class Fleet(NamedTuple):
+    """A running fleet: the port of its agents, and the input of its process."""
+
+    port: int
+    commands: IO[str]
+
+    def fail(self, fault: Fault, numbers: range) -> None:
+        """Let the agents with these numbers fail from now on."""
+        print(fault, numbers.start, numbers.stop, file=self.commands, flush=True)
 
 
 @contextmanager
@@ -44,14 +65,21 @@ def on_core(number: int) -> Iterator[None]:
 
 @contextmanager
 def running(recording: str, *certificate: Path) -> Iterator[int]:
-    """Run a fleet of a recorded agent on the second core within the block, and return its port."""
+    """Run a fleet of a recorded agent within the block, and return its port."""
+    with controlled(recording, *certificate) as fleet:
+        yield fleet.port
+
+
+@contextmanager
+def controlled(recording: str, *certificate: Path) -> Iterator[Fleet]:
+    """Run a fleet of a recorded agent on the second core within the block."""
     command = [sys.executable, "-m", "tools.bench.fleet", recording, *map(str, certificate)]
     with on_core(1):
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     with process:
         assert process.stdin
         assert process.stdout
-        yield int(process.stdout.readline())
+        yield Fleet(int(process.stdout.readline()), process.stdin)
         process.stdin.close()
 
 
@@ -83,7 +111,8 @@ def _variants(status: int | None, body: bytes) -> Iterator[bytes]:
 class _Connection(asyncio.Protocol):
     """A connection to an agent, on which a request follows only after the response to the one before."""
 
-    def __init__(self, responses: Responses) -> None:
+    def __init__(self, responses: Responses, faults: Mapping[int, Fault]) -> None:
+        self._faults = faults
         self._responses = responses
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -91,10 +120,14 @@ class _Connection(asyncio.Protocol):
         host = transport.get_extra_info("sockname")[0]
         self._hangs = host.startswith("127.2.")
         _, _, high, low = map(int, host.split("."))
-        self._node_id = node_id(high * 250 + low - 1).encode()  # A discovered client must have the ID of its node.
+        self._number = high * 250 + low - 1
+        self._node_id = node_id(self._number).encode()  # A discovered client must have the ID of its node.
 
     def data_received(self, data: bytes) -> None:
-        if not self._hangs:
+        fault = self._faults.get(self._number)
+        if fault is Fault.DEAD:
+            self._transport.abort()
+        elif fault is None and not self._hangs:
             response = next(self._responses[data.split(b" ", 2)[1]])
             self._transport.write(response.replace(_ANY_NODE_ID, self._node_id))
 
@@ -108,17 +141,20 @@ def _context(certificate: str) -> ssl.SSLContext:
 async def _serve(recording: str, *certificate: str) -> None:
     answers = {**situation(recording).answers, FIRST_PAGE: NO_NODES}
     responses = {path.encode(): _variants(each.status, each.body) for path, each in answers.items()}
+    faults: dict[int, Fault] = {}
     loop = asyncio.get_running_loop()
     context = _context(*certificate) if certificate else None
     server = await loop.create_server(
-        lambda: _Connection(responses),
+        lambda: _Connection(responses, faults),
         "0.0.0.0",  # noqa: S104  # 127/8
         0,
         backlog=4096,
         ssl=context,
     )
     print(server.sockets[0].getsockname()[1], flush=True)
-    await loop.run_in_executor(None, sys.stdin.read)
+    while line := await loop.run_in_executor(None, sys.stdin.readline):
+        fault, start, stop = line.split()
+        faults.update(dict.fromkeys(range(int(start), int(stop)), Fault(fault)))
 
 
 if __name__ == "__main__":

@@ -6,13 +6,13 @@ import gzip
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
 import requests
 
-from tests.support.exporter import running
+from tests.support.exporter import Exporter, running
 from tests.support.waiting import eventually
 from tools.bench.fleet import on_core
 from tools.soak import vitals
@@ -39,41 +39,34 @@ def variables_of_build(build: Path | None) -> dict[str, str]:
     return {"PYTHONPATH": str(build.resolve()), "PYTHONSAFEPATH": "1"}
 
 
-def measure_fleet(
-    config: Path,
-    seconds: float,
-    *flags: str,
-    build: Path | None = None,
-    probed_agent: str = "c0",
-    count_list_bytes: Callable[[], int] = lambda: 0,
-) -> Figures:
-    """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards.
+def wait_until_ready(exporter: Exporter) -> None:
+    """Return once the exporter has polled every agent."""
+    eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
 
-    ``count_list_bytes`` returns how many bytes the servers have sent so far for the list of nodes.
-    """
+
+def measure_fleet(config: Path, seconds: float, *flags: str, build: Path | None = None) -> Figures:
+    """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
     began = time.monotonic()
     variables = variables_of_build(build)
     with on_core(0), running("--config.file", str(config), *flags, env=variables) as exporter, on_core(1):
-        eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
+        wait_until_ready(exporter)
         ready = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
-        first, _ = _scrape(exporter.url)
+        first, _ = timed_scrape(exporter.url)
         before = vitals(exporter.process.pid)
-        list_bytes_before = count_list_bytes()
         measured_since = time.monotonic()
         time.sleep(seconds)
         after = vitals(exporter.process.pid)
-        list_bytes = count_list_bytes() - list_bytes_before
         took = time.monotonic() - measured_since
-        last, _ = _scrape(exporter.url)
-        with probing(f"{exporter.url}/health/live?agent={probed_agent}") as probes:
-            scrapes = [_scrape(exporter.url)[1] for _ in range(SCRAPES)]
+        last, _ = timed_scrape(exporter.url)
+        with probing(f"{exporter.url}/health/live?agent=c0") as probes:
+            scrapes = [timed_scrape(exporter.url)[1] for _ in range(SCRAPES)]
             time.sleep(seconds)
-    if b'reason="other_agent"' in gzip.decompress(last):
-        raise RuntimeError("the exporter discarded answers of the fleet, so their cost was not measured")
-    polls = sum(_values(last, "polls_total")) - sum(_values(first, "polls_total"))
-    lateness = _values(last, "poll_lateness_seconds")
-    figures = {
+    first = gzip.decompress(first)
+    last = gzip.decompress(last)
+    polls = sum(find_values(last, "polls_total")) - sum(find_values(first, "polls_total"))
+    lateness = find_values(last, "poll_lateness_seconds")
+    return {
         "polls/s": polls / took,
         "CPU ms/poll": 1000 * (after.cpu - before.cpu) / max(polls, 1),
         "cores": (after.cpu - before.cpu) / took,
@@ -85,9 +78,6 @@ def measure_fleet(
         "RSS MB": after.rss_mb,
         "ready s": ready,
     }
-    if list_bytes:
-        figures["nodes kB in 15 s"] = list_bytes / 1000 * INTERVAL / took
-    return figures
 
 
 def measure_requests(port: int, number: int = 2000) -> Figures:
@@ -119,15 +109,16 @@ def probing(url: str) -> Iterator[list[float]]:
         thread.join()
 
 
-def _scrape(url: str) -> tuple[bytes, float]:
+def timed_scrape(url: str) -> tuple[bytes, float]:
     """Return the compressed page, whose decompression would delay the probes, and the seconds of the scrape."""
     began = time.monotonic()
     response = requests.get(f"{url}/metrics", headers={"Accept-Encoding": "gzip"}, stream=True, timeout=60)
     return response.raw.read(), time.monotonic() - began
 
 
-def _values(page: bytes, family: str) -> Sequence[float]:
-    found = re.findall(rf"^nomad_exporter_{family}{{.*}} (\S+)$", gzip.decompress(page).decode(), re.MULTILINE)
+def find_values(page: bytes, family: str) -> Sequence[float]:
+    """Return the values of one of the exporter's own families, whose name is given without its prefix."""
+    found = re.findall(rb"\nnomad_exporter_%b{.*} (\S+)" % family.encode(), page)
     return [float(value) for value in found]
 
 

@@ -4,23 +4,17 @@ from __future__ import annotations
 
 import gzip
 import json
-import math
 import threading
 import time
 from functools import lru_cache
-from pathlib import Path
 from urllib.parse import parse_qsl
 
 from tests.support.recordings import situation
-from tools.bench.nodes import listed_node, node_name
-from tools.bench.polling import Figures, measure_fleet
+from tools.bench.nodes import listed_node
 from tools.bench.server import GZIP_LEVEL, Server, format_response
 
 CHURN_SECONDS = 5.0
 """How often nodes are replaced."""
-
-DISCOVERY_SECONDS = 30.0
-"""The default interval of discovery. It is a multiple of the intervals of all polls."""
 
 FIRST_INDEX = 2_000_000
 """The index of the list at the start, which is above the indexes of all nodes."""
@@ -36,11 +30,13 @@ class Region(Server):
     """The seed. It has ``size`` nodes, which listen on ``port``. Every ``CHURN_SECONDS``, it replaces ``churn`` nodes.
 
     ``list_bytes`` counts the bytes of all its responses about the list of nodes, headers included.
+    ``health_polls`` has the monotonic time at which each poll of its health began.
     """
 
     def __init__(self, recording: str, port: int, size: int, churn: int) -> None:
         super().__init__()
         self.list_bytes = 0
+        self.health_polls: list[float] = []
         self._lock = threading.Lock()
         self._size = size
         self._churn = churn
@@ -60,6 +56,8 @@ class Region(Server):
     def respond(self, target: str, *, accepts_gzip: bool) -> bytes:
         """Return the whole response to ``GET target``."""
         path, _, query = target.partition("?")
+        if target == "/v1/agent/health?stale":
+            self.health_polls.append(time.monotonic())
         if path in _EMPTY_LISTS:
             return format_response(b"[]", {"X-Nomad-Index": "1"})
         if path != "/v1/nodes":
@@ -94,22 +92,3 @@ def _page(numbers: tuple[int, ...], is_compressed: bool) -> bytes:
     if is_compressed:
         return gzip.compress(body, GZIP_LEVEL)
     return body
-
-
-def measure_discovered(
-    recording: str, port: int, size: int, churn: int, folder: Path, seconds: float, build: Path | None = None
-) -> Figures:
-    """Return the figures of a discovered fleet. ``seconds`` is rounded up to whole intervals of discovery."""
-    for number in range(size):
-        listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
-    region = Region(recording, port, size, churn)
-    with region.running():
-        config = folder / "discover.yml"
-        config.write_text(json.dumps({"discover": [{"address": region.url}]}))
-        return measure_fleet(
-            config,
-            math.ceil(seconds / DISCOVERY_SECONDS) * DISCOVERY_SECONDS,
-            build=build,
-            probed_agent=node_name(size - 1),  # This node is replaced last.
-            count_list_bytes=lambda: region.list_bytes,
-        )
