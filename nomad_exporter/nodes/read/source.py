@@ -23,11 +23,16 @@ from nomad_exporter.nomad.session import NoLeader, Request, Session, TooMany
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.regions.headers import decode_index, has_leader
 
-NODES_LIMIT = 20_000
+NODES_LIMIT = 40_000
 """Maximum number of nodes in a region. A longer list is rejected."""
 
 PAGE_SIZE = 500
 """The number of nodes in a page after the first page. Such a page has 0.7 MB before compression."""
+
+PAGE_SECONDS = 0.2
+"""How much more time a read gets for each page after the first ``PAGES_IN_TIMEOUT`` pages."""
+
+PAGES_IN_TIMEOUT = 3
 
 PATH = "/v1/nodes"
 FIRST_PAGE = f"{PATH}?stale&per_page=1"
@@ -70,7 +75,7 @@ def _decode_list(reply: Reply) -> Nodes:
 NODE_LIST = Request(
     PATH,
     decode,
-    body_limit=16 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
+    body_limit=64 * MIB,  # The whole list of a Nomad before 1.3 has 1.4 kB a node.
     accepts_gzip=True,
     out_of_time=Failure(FailureReason.TIMEOUT, "no time left to read all nodes"),
 )
@@ -81,8 +86,12 @@ _TOO_MANY = Failure(FailureReason.TOO_LARGE, f"more than {NODES_LIMIT} nodes")
 
 
 def read_node_list(session: Session, previous: Nodes | None) -> Nodes | Failure:
-    """Return all nodes. Return the ``previous`` answer if its index shows that nothing has changed."""
-    return _read_pages(session, NODE_LIST, previous=previous)
+    """Return all nodes. Return the ``previous`` answer if its index shows that nothing has changed.
+
+    The session's timeout is meant for a single poll, so a long list extends it.
+    """
+    session.request_timeout = session.timeout
+    return _read_pages(session, NODE_LIST, previous=previous, seconds_per_page=PAGE_SECONDS)
 
 
 def read_matching_nodes(expression: str, session: Session) -> Nodes | Failure:
@@ -101,7 +110,12 @@ def read_nodes_index(session: Session) -> Nodes | Failure:
 
 
 def _read_pages(
-    session: Session, request: Request[Nodes], *, query: str = "", previous: Nodes | None = None
+    session: Session,
+    request: Request[Nodes],
+    *,
+    query: str = "",
+    previous: Nodes | None = None,
+    seconds_per_page: float = 0.0,
 ) -> Nodes | Failure:
     """Request the first node. If the index has moved since the ``previous`` answer, also request all other nodes."""
     page = session.get(replace(request, path=FIRST_PAGE + query))
@@ -111,6 +125,8 @@ def _read_pages(
         return previous
     pages = [page]
     while page.next_token:
+        if len(pages) >= PAGES_IN_TIMEOUT:
+            session.timeout += seconds_per_page
         path = f"{PATH}?stale&per_page={PAGE_SIZE}&next_token={quote(page.next_token, safe='')}{query}"
         page = session.get(replace(request, path=path))
         if isinstance(page, Failure):

@@ -143,7 +143,7 @@ def test_endless_pages_are_refused() -> None:
 def test_too_many_nodes_are_refused() -> None:
     failure = poll(FakeWire({FIRST_PAGE: Reply(200, b"[" + b"{}," * NODES_LIMIT + b"{}]")}))
 
-    assert failure == Failure(FailureReason.TOO_LARGE, "more than 20000 nodes")
+    assert failure == Failure(FailureReason.TOO_LARGE, "more than 40000 nodes")
 
 
 @pytest.mark.parametrize("invalid", [{}, 7, {"ID": "2"}, {"ID": "2", "Name": 3}, {"ID": "2", "Name": "x" * 301}])
