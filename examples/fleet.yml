@@ -56,7 +56,8 @@ agents:
 poll:
   # Interval between polls of /v1/agent/self and /v1/agent/members.
   interval: 15s
-  # Interval between polls of /v1/agent/health.
+  # Interval between polls of /v1/agent/health. If you discover more than 1,000 clients, leave out both intervals.
+  # The exporter then polls healthy clients less often.
   health_interval: 5s
   # Also poll the leader's autopilot health. The policy of the leader's token then needs operator:read.
   autopilot: false

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection
 
 from nomad_exporter.agents.snapshot import Snapshot
@@ -21,26 +20,33 @@ class FirstPolls:
         self.pending: set[AgentKey] = set()
         self.polled_clusters: frozenset[str] = frozenset()
         self._has_agents = False
-        self._unpolled_by_cluster: Counter[str] = Counter()
+        self._awaited: dict[str, set[AgentKey]] = {}
 
-    def replace(self, snapshots: Collection[Snapshot]) -> None:
-        """Record that exactly these agents are now monitored."""
+    def replace(self, snapshots: Collection[Snapshot], *, waits_for_clients: bool = True) -> None:
+        """Record that exactly these agents are now monitored.
+
+        Without ``waits_for_clients``, discovered clients do not count for ``polled_clusters``. The first polls of a
+        large fleet take minutes, and the state of its servers must be known sooner.
+        """
         keys = {snapshot.agent.key for snapshot in snapshots}
         if self._has_agents:
             self.pending = self.pending & keys
         else:
             self.pending = keys  # With discovery, the exporter starts without agents, and gets its first ones later.
         self._has_agents = bool(keys)
-        clusters = {snapshot.agent.cluster for snapshot in snapshots}
-        unpolled = Counter(snapshot.agent.cluster for snapshot in snapshots if not snapshot.is_polled)
-        self._unpolled_by_cluster = unpolled
-        self.polled_clusters = frozenset(
-            name for name in clusters if name in self.polled_clusters or not unpolled[name]
-        )
+        awaited: dict[str, set[AgentKey]] = {cluster: set() for cluster, _ in keys}
+        for snapshot in snapshots:
+            agent = snapshot.agent
+            is_counted = waits_for_clients or not agent.is_discovered_client
+            if is_counted and not snapshot.is_polled:
+                awaited[agent.cluster].add(agent.key)
+        self._awaited = awaited
+        self.polled_clusters = frozenset(name for name in awaited if name in self.polled_clusters or not awaited[name])
 
     def record(self, agent: Agent) -> None:
         """Record that the first polls of an agent have ended."""
         self.pending.discard(agent.key)
-        self._unpolled_by_cluster[agent.cluster] -= 1
-        if not self._unpolled_by_cluster[agent.cluster]:
+        awaited = self._awaited[agent.cluster]
+        awaited.discard(agent.key)
+        if not awaited:
             self.polled_clusters |= {agent.cluster}

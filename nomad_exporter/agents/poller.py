@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Protocol
 
@@ -140,8 +140,13 @@ class Poller:
     """The timeout of one poll."""
     sources: Collection[AgentSource[Any]]
     """The enabled sources."""
+    rests: Mapping[AgentSource[Any], float] = field(default_factory=dict)
+    """How long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
     on_changes: Callable[[Sequence[Event]], None]
-    """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer."""
+    """Receives the changes of a reading, which may be none. It is not called if a reading only repeats an answer.
+
+    For a client that may rest, it is called only if there are changes.
+    """
     on_behind: Callable[[Agent], None] = _ignore
     """Called for each server that seems behind its leader."""
     on_return: Callable[[Agent], None] = _ignore
@@ -166,8 +171,11 @@ class Poller:
         log_poll(agent, reading)
         reading = with_node_name(reading, self._snapshot(agent).node_name, wire.get, self.clock, self.seconds)
         reading = self._with_token(agent, wire, reading)
+        if self.rests and agent.is_discovered_client:
+            reading = structs.replace(reading, rest=self.rests[source])
         changes = self.store.record(agent, reading)
-        if changes or reading.outcome != before[source].answer:
+        # In a large fleet, some client has new statistics at any moment. The regular check of verdicts finds the rest.
+        if changes or (not reading.rest and reading.outcome != before[source].answer):
             self.on_changes(changes)
         self._follow_up(before, reading)
         if has_hung(reading, self.seconds):

@@ -76,10 +76,17 @@ class Reading(Struct, Generic[A], frozen=True):
     was_closed: bool = False
     """Whether the agent had closed the idle connection that this poll would have reused."""
 
+    rest: float = 0.0
+    """By how many seconds the next poll may be later than usual. Only a client of a large fleet has a rest."""
+
     @property
     def ended(self) -> Instant:
         """When the poll ended."""
         return self.began + self.seconds
+
+    def age_without_rest(self, at: Instant) -> float:
+        """Return the seconds since the poll ended, without the rest that may follow it."""
+        return max(0.0, at.since(self.ended) - self.rest)
 
 
 class SourceState(Struct, Generic[A], frozen=True):
@@ -91,6 +98,8 @@ class SourceState(Struct, Generic[A], frozen=True):
     """The newest reading that says something about the agent. A failure on the exporter's side, as of DNS, does not."""
     answer: A | None = None
     answered: Instant | None = None
+    rest: float = 0.0
+    """For how many seconds after the newest answer the exporter has chosen, or may choose, not to poll."""
     last_failure: tuple[Failure, Instant] | None = None
     """The newest failure and the end of its poll. A later answer does not discard the failure."""
     polls: int = 0
@@ -108,18 +117,20 @@ class SourceState(Struct, Generic[A], frozen=True):
         if not isinstance(outcome, Failure):
             if is_overtaken:
                 return replace(self, polls=polls)
-            return replace(self, polls=polls, last=reading, evidence=reading, answer=outcome, answered=reading.ended)
+            answered = replace(self, answer=outcome, answered=reading.ended, rest=reading.rest)
+            return replace(answered, polls=polls, last=reading, evidence=reading)
         counted = replace(self, polls=polls, failures=self.failures + 1)
         if is_overtaken or outcome.is_leaderless:
             return counted
         evidence = self.evidence if outcome.is_own else reading
-        return replace(counted, last=reading, evidence=evidence, last_failure=(outcome, reading.ended))
+        rest = min(self.rest, max(0.0, self.age(reading.began)))  # The answer begins to age with the first failed poll.
+        return replace(counted, last=reading, evidence=evidence, rest=rest, last_failure=(outcome, reading.ended))
 
     def cleared(self) -> SourceState[A]:
         """Return the state of a source that is no longer polled. Only the numbers of polls remain."""
         if self.last is None:
             return self
-        return replace(self, last=None, evidence=None, answer=None, answered=None, last_failure=None)
+        return replace(self, last=None, evidence=None, answer=None, answered=None, rest=0.0, last_failure=None)
 
     @property
     def failure(self) -> Failure | None:
@@ -131,6 +142,10 @@ class SourceState(Struct, Generic[A], frozen=True):
     def age(self, at: Instant) -> float:
         """Return the seconds since the newest answer arrived, or infinity if there is no answer."""
         return at.since(self.answered) if self.answered else math.inf
+
+    def age_without_rest(self, at: Instant) -> float:
+        """Return the ``age`` without the ``rest``. The limits on the age of an answer apply to this value."""
+        return self.age(at) - self.rest
 
 
 _UNPOLLED: Mapping[Source[Any], SourceState[Any]] = {source: SourceState(source) for source in SOURCES}
@@ -369,6 +384,12 @@ class Snapshot(Struct, frozen=True):
             if answered is None or state.last.ended.since(answered) >= 0:
                 return True
         return False
+
+    @property
+    def rest(self) -> float:
+        """The rest that may follow the newest poll of ``health``, and so the longest planned time without any poll."""
+        newest = self[HEALTH].last
+        return newest.rest if newest else 0.0
 
     @property
     def token_excess(self) -> Excess | None:

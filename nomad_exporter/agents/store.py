@@ -105,13 +105,16 @@ class Store(Generic[R]):
         self._entries[snapshot.agent.key] = Entry(snapshot, rendered)
         self._servers.update(snapshot)
 
-    def replace(self, agents: Iterable[Agent]) -> None:
-        """Replace the monitored agents. An agent that keeps its name and its address also keeps its snapshot."""
+    def replace(self, agents: Iterable[Agent], *, waits_for_clients: bool = True) -> None:
+        """Replace the monitored agents. An agent that keeps its name and its address also keeps its snapshot.
+
+        Without ``waits_for_clients``, a cluster counts as polled before its discovered clients have been polled.
+        """
         with self._lock:
             entries = {agent.key: self._entry_for(agent) for agent in agents}
             snapshots = [entry.snapshot for entry in entries.values()]
             # Readers take no lock, so new agents must count as pending before readers can see them.
-            self._first_polls.replace(snapshots)
+            self._first_polls.replace(snapshots, waits_for_clients=waits_for_clients)
             self._entries = entries
             self._servers = ServerIndex(snapshots)
             self._index_names()

@@ -12,14 +12,20 @@ from typing import Any
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Store
-from nomad_exporter.app.fleet import Fleet, poll_name
-from nomad_exporter.app.open_files import needed_files
+from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
 from nomad_exporter.app.subjects import subjects
-from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit, warn_of_required_restart
+from nomad_exporter.app.warnings import (
+    files_for,
+    log_intervals_of_clients,
+    log_warnings,
+    warn_of_file_limit,
+    warn_of_required_restart,
+)
 from nomad_exporter.base import logs
 from nomad_exporter.changes.limits import BURST_SECONDS
 from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.conclusions.pace import Pacer
 from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.conclusions.region_checks import region_checks
 from nomad_exporter.conclusions.watch import CHECK_SECONDS, Watch
@@ -41,6 +47,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
@@ -110,13 +117,21 @@ class Exporter:
         self._workers = runtime.workers("poll")
         self._credentials = SharedCredentials(self._workers.waiting)
         self._network = Network(max_descriptor=max_descriptor, waiting=self._workers.waiting)
-        self._fleet = Fleet(self._connect, self._build_poller)
+        self._pacer = Pacer(
+            self._agents,
+            clock=self._clock,
+            hasten=self._hasten_poll,
+            interval_of=lambda source: usual_interval(source, self._fleet_config.poll),
+            thresholds=lambda: self._fleet_config.thresholds,
+        )
+        self._fleet = Fleet(self._connect, self._build_poller, self._pacer)
         self._region_reader = RegionReader(
             agents=self._agents,
             regions=self._regions,
             find_wire=self._fleet.find_transport,
             clock=self._clock,
             on_changes=self._watch.log_changes,
+            on_listing=self._follow_listing,
             without_blocking_polls=self._workers.waiting,
         )
         self._discoverer = Discoverer(
@@ -224,13 +239,13 @@ class Exporter:
             loaded = self._loaded_config
             self._update_discoveries(loaded)
             config = loaded.for_fleet(whole_fleet(loaded.agents, self._discoveries))
-            self._warn_of_growth(config, is_discovered=config is not loaded)
+            self._report_growth(config, is_discovered=config is not loaded)
             if config != self._fleet_config:
                 self._agents.record_activity(self._clock())
                 self._replace_agents(config)
             elif self._discoveries:
                 # Equal agents can still have new registrations, because ``Agent.registration`` is not compared.
-                self._agents.replace(config.agents)
+                self._agents.replace(config.agents, waits_for_clients=config.poll.long_intervals is None)
             self._replace_subjects(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
@@ -244,17 +259,20 @@ class Exporter:
         self._discoveries = tuple(without_duplicates(discovery, config.agents, polled) for discovery in found)
         log_discoveries(before, self._discoveries)
 
-    def _warn_of_growth(self, config: Config, *, is_discovered: bool) -> None:
-        """Warn once if the fleet in ``config`` has outgrown the limit of requests or the limit of open files."""
+    def _report_growth(self, config: Config, *, is_discovered: bool) -> None:
+        """Log once that the fleet in ``config`` has other intervals, or has outgrown the limit of open files."""
+        if config.poll.long_intervals != self._fleet_config.poll.long_intervals:
+            log_intervals_of_clients(config.poll)
         if is_discovered and config.poll != self._fleet_config.poll:
             log_warnings(config.warnings)
-        had_enough_files = needed_files(len(self._fleet_config.agents)) <= self._file_limit
+        had_enough_files = files_for(self._fleet_config) <= self._file_limit
         if had_enough_files:
             warn_of_file_limit(config, self._file_limit)
 
     def _replace_agents(self, config: Config) -> None:
-        self._agents.replace(config.agents)
+        self._agents.replace(config.agents, waits_for_clients=config.poll.long_intervals is None)
         self._fleet.apply(config)
+        self._pacer.forget_removed()
         consul = [config.checks.consul] if config.checks.consul else []
         self._credentials.keep([*config.agents, *consul])
         self._fleet_config = config
@@ -296,6 +314,7 @@ class Exporter:
             clock=self._clock,
             seconds=config.poll.timeout,
             sources=_agent_sources(config),
+            rests=find_rests(config.poll),
             on_changes=self._watch.log_changes,
             on_behind=self._poll_again_soon,
             on_return=self._identify_at_once,
@@ -314,12 +333,20 @@ class Exporter:
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
             sightings=self._sightings,
+            pacer=self._pacer if config.poll.long_intervals else None,
             own_agent=config.own_agent,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)
+
+    def _hasten_poll(self, agent: Agent, source: AgentSource[Any], seconds: float, ends_backoff: bool) -> None:
+        self._schedule.hasten(poll_name(agent, source), seconds, ends_backoff)
+
+    def _follow_listing(self, listing: Listing[Any, Any]) -> None:
+        if listing.subject.source is NODES and self._fleet_config.poll.long_intervals:
+            self._pacer.follow_nodes(listing.region, listing.answer.listed)
 
     def _poll_again_soon(self, server: Agent) -> None:
         # A single answer leaves open whether the server stores nothing, or whether its leader is just busy.

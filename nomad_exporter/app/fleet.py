@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
-from itertools import chain
+from itertools import chain, zip_longest
 from typing import Any
 
 from nomad_exporter.agents.poller import Poller, PollGroup
+from nomad_exporter.conclusions.pace import Pacer
 from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.client.transport import Transport, find_transport
-from nomad_exporter.nomad.sources import HEALTH, AgentSource
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
 
 
@@ -20,15 +22,20 @@ class Fleet:
     """The transports and the scheduled polls of the agents in the configuration that was last applied.
 
     ``connect`` returns a new transport to an agent. ``build_poller`` returns the poller for a configuration.
+    The ``pacer`` chooses the intervals of the discovered clients.
     """
 
-    def __init__(self, connect: Callable[[Agent], Transport], build_poller: Callable[[Config], Poller]) -> None:
+    def __init__(
+        self, connect: Callable[[Agent], Transport], build_poller: Callable[[Config], Poller], pacer: Pacer
+    ) -> None:
+        self._pacer = pacer
         self._connect = connect
         self._build_poller = build_poller
         self._config: Config | None = None
         self._poller: Poller
         self._transports: Mapping[AgentKey, Transport] = {}
         self._polls: Mapping[AgentKey, Sequence[ScheduledPoll]] = {}
+        self._ordered_polls: list[ScheduledPoll] = []
         self.consul: Transport | None = None
         """The transport to Consul, if Consul is configured."""
 
@@ -50,6 +57,7 @@ class Fleet:
         self._poller = poller
         self._transports = transports
         self._polls = polls
+        self._ordered_polls = _in_first_order(polls.values())
         for transport in removed:
             transport.close()
         self._switch_consul(config.checks.consul)
@@ -68,9 +76,7 @@ class Fleet:
 
     def scheduled_polls(self) -> list[ScheduledPoll]:
         """Return the polls of all agents, in the order in which they first run."""
-        # The health polls of all agents come first, so that the other polls can reuse their connections.
-        by_source = zip(*self._polls.values(), strict=True)
-        return list(chain.from_iterable(by_source))
+        return self._ordered_polls
 
     def close(self) -> None:
         """Close all connections."""
@@ -82,15 +88,18 @@ class Fleet:
     def _schedule_polls(
         self, agent: Agent, sources: Collection[AgentSource[Any]], poll: PollConfig
     ) -> list[ScheduledPoll]:
+        has_pace = agent.is_discovered_client and poll.long_intervals is not None
         return [
             ScheduledPoll(
                 name=poll_name(agent, source, group),
                 interval=interval,
                 action=partial(self._poll, agent, source),
                 is_wanted=partial(self._wants, agent, source, group),
-                target=agent,
+                pace=partial(self._pacer.interval, agent, source) if has_pace else None,
+                target=(agent, has_pace),
             )
             for source in sources
+            if source.role is not Role.SERVER or not agent.is_client
             for group, interval in _intervals(source, poll).items()
         ]
 
@@ -98,7 +107,9 @@ class Fleet:
     # call these two methods, which always use the current poller.
 
     def _poll(self, agent: Agent, source: AgentSource[Any], lateness: float) -> PollOutcome:
-        return self._poller.poll(agent, source, lateness)
+        outcome = self._poller.poll(agent, source, lateness)
+        self._pacer.review(agent)
+        return outcome
 
     def _wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup) -> bool:
         return self._poller.wants(agent, source, group)
@@ -110,15 +121,38 @@ def poll_name(agent: Agent, source: AgentSource[Any], group: PollGroup = PollGro
     return f"{agent.cluster}/{agent.name} {place} {source.name}{group.value}"
 
 
+def _in_first_order(polls_by_agent: Collection[Sequence[ScheduledPoll]]) -> list[ScheduledPoll]:
+    """Return the polls of all agents in the order in which they first run."""
+    # The first polls of a large fleet take minutes, and the servers must not wait for them.
+    without_pace = [polls for polls in polls_by_agent if polls[0].pace is None]
+    with_pace = [polls for polls in polls_by_agent if polls[0].pace]
+    # The health polls of all agents come first, so that the other polls can reuse their connections.
+    by_source = chain(zip_longest(*without_pace), zip_longest(*with_pace))
+    return [poll for polls in by_source for poll in polls if poll]
+
+
+def usual_interval(source: AgentSource[Any], poll: PollConfig) -> float:
+    """Return the interval between polls of ``source``, as it applies to a server."""
+    return poll.health_interval if source is HEALTH else poll.interval
+
+
+def find_rests(poll: PollConfig) -> Mapping[AgentSource[Any], float]:
+    """Return how long a discovered client may rest after a poll of each source. Empty unless the fleet is large."""
+    if poll.long_intervals is None:
+        return {}
+    return {
+        HEALTH: poll.long_intervals.health - poll.health_interval,
+        SELF: poll.long_intervals.agent_self - poll.interval,
+    }
+
+
 def _has_same_polls(before: Config, after: Config) -> bool:
     return before.poll == after.poll and before.thresholds == after.thresholds
 
 
 def _intervals(source: AgentSource[Any], poll: PollConfig) -> Mapping[PollGroup, float]:
     """Return the interval between polls of ``source`` for each group of agents."""
-    if source is not HEALTH:
-        return {PollGroup.ALL: poll.interval}
-    if poll.client_health_interval is None:
-        return {PollGroup.ALL: poll.health_interval}
+    if source is not HEALTH or poll.client_health_interval is None:
+        return {PollGroup.ALL: usual_interval(source, poll)}
     # Every agent gets a poll for both groups, because only its answers show its role, and the role can change.
     return {PollGroup.OTHERS: poll.health_interval, PollGroup.CLIENTS: poll.client_health_interval}

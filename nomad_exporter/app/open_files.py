@@ -23,6 +23,9 @@ has two sources that can overlap. A server has three sources, or four with autop
 second file for its connection.
 """
 
+MAX_PLANNED_CLIENTS = 2_500
+"""For how many clients of a large fleet files are planned. Their polls are rare, so they need not keep a connection."""
+
 
 @dataclass(frozen=True, slots=True)
 class FileShares:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import fields
 
-from nomad_exporter.app.open_files import needed_files
-from nomad_exporter.base import logs
+from nomad_exporter.app.open_files import MAX_PLANNED_CLIENTS, needed_files
+from nomad_exporter.base import durations, logs
+from nomad_exporter.config.intervals import PollConfig
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
 
@@ -19,9 +20,29 @@ def log_warnings(warnings: Iterable[str]) -> None:
         _log.warning(warning)
 
 
+def log_intervals_of_clients(poll: PollConfig) -> None:
+    """Log how often a healthy client is polled from now on."""
+    long_intervals = poll.long_intervals
+    health = long_intervals.health if long_intervals else poll.client_health_interval or poll.health_interval
+    agent_self = long_intervals.agent_self if long_intervals else poll.interval
+    _log.info(
+        "intervals of healthy clients changed",
+        health_interval=durations.text(health),
+        interval=durations.text(agent_self),
+    )
+
+
+def files_for(config: Config) -> int:
+    """Return the limit of open files that is recommended for the agents of ``config``."""
+    resting = 0
+    if config.poll.long_intervals:
+        resting = sum(agent.is_discovered_client for agent in config.agents)
+    return needed_files(len(config.agents) - resting + min(resting, MAX_PLANNED_CLIENTS))
+
+
 def warn_of_file_limit(config: Config, file_limit: float) -> None:
     """Warn if the process may not open enough files to poll all agents."""
-    needed = needed_files(len(config.agents))
+    needed = files_for(config)
     if file_limit < needed:
         _log.warning("limit of open files is too low for this number of agents", limit=file_limit, needed=needed)
 

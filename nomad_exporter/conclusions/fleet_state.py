@@ -133,7 +133,7 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
         timeline = timeline.after(state, state.tone, now)
     # Nearly all agents are ready. Without a new reading, a ready agent changes only when its answers become too old.
     intervals = READY_INTERVALS if state is AgentState.READY else 1
-    expires_at = now.monotonic + intervals * thresholds.max_health_interval
+    expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
     is_client = snapshot.known_roles == {Role.CLIENT}
     return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.last_significant_reading, expires_at, is_client)
 

@@ -21,11 +21,15 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.verdicts.ready import HEARTBEAT_TTL
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 
 NOTICE_SECONDS = 360.0
 """How long the servers may list a dead client as ready. After an election, they wait five minutes for its heartbeat."""
+
+_GRACE_SECONDS = 60.0
+"""The time from the end of a heartbeat's TTL until the exporter has read that the node is down, with a margin."""
 
 
 class Silence(StrEnum):
@@ -35,7 +39,7 @@ class Silence(StrEnum):
     """Its node is lost or disconnected."""
 
     UNREACHABLE = "unreachable"
-    """Its node sends heartbeats, and the client has never answered or not for ``NOTICE_SECONDS``."""
+    """Its node sends heartbeats, and the client has never answered, or not for longer than a death stays unnoticed."""
 
     REPLACED = "replaced"
     DRAINED = "drained"
@@ -84,7 +88,7 @@ _ADVICE: Mapping[Silence, _Advice] = {
 
 def node_id_of(snapshot: Snapshot) -> str:
     """Return the node ID of an agent. Empty if the agent is no client, or if its ID is not known."""
-    if snapshot.agent.is_discovered and snapshot.agent.is_client:
+    if snapshot.agent.is_discovered_client:
         return snapshot.agent.id
     answer = snapshot[SELF].answer
     return answer.node_id if answer else ""
@@ -126,10 +130,18 @@ def _explain(snapshot: Snapshot, condition: NodeCondition, now: Instant) -> Sile
         return Silence.REPLACED
     if condition is NodeCondition.DRAINED:
         return Silence.DRAINED
-    may_have_just_died = snapshot[HEALTH].age(now) <= NOTICE_SECONDS
+    may_have_just_died = snapshot[HEALTH].age_without_rest(now) <= _seconds_to_notice(snapshot)
     if condition in RUNNING and not may_have_just_died:
         return Silence.UNREACHABLE
     return None
+
+
+def _seconds_to_notice(client: Snapshot) -> float:
+    """Return for how long after its death the servers may still list a client as ready."""
+    answer = client[SELF].answer
+    ttl = answer.numbers.get(HEARTBEAT_TTL, 0.0) if answer else 0.0
+    # The TTL grows with the fleet. Each heartbeat gets a random TTL, which can be twice as long as the previous TTL.
+    return max(NOTICE_SECONDS, 2 * ttl + _GRACE_SECONDS)
 
 
 def with_advice(

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from nomad_exporter.base import durations
 from nomad_exporter.config.errors import ConfigError
@@ -23,6 +24,28 @@ MAX_AGE_INTERVALS = 3
 _ROUNDING_ERROR = 1e-9
 
 
+PACE_SETTINGS = ("interval", "health_interval", "client_health_interval", "max_age", "max_requests_per_second")
+"""If the user sets any of these, the exporter does not choose longer intervals for a large fleet."""
+
+
+class LongIntervals(NamedTuple):
+    """The intervals of a healthy client, in seconds, if discovery has found more than so many ``clients``."""
+
+    clients: int
+    health: float
+    agent_self: float
+
+
+LONG_INTERVALS: Sequence[LongIntervals] = (
+    LongIntervals(clients=1_000, health=15.0, agent_self=60.0),
+    LongIntervals(clients=2_000, health=30.0, agent_self=120.0),
+    LongIntervals(clients=4_000, health=45.0, agent_self=180.0),
+    LongIntervals(clients=7_000, health=60.0, agent_self=300.0),
+    LongIntervals(clients=10_000, health=120.0, agent_self=480.0),
+)
+"""Up to 20,000 clients, these intervals result in at most about 200 polls a second."""
+
+
 @dataclass(frozen=True, slots=True)
 class PollConfig:
     """Intervals, timeout and maximum age of polls, in seconds."""
@@ -33,6 +56,8 @@ class PollConfig:
     max_age: float
     client_health_interval: float | None = None
     """The health interval of agents that are only clients. If it is None, they use ``health_interval``."""
+    long_intervals: LongIntervals | None = None
+    """The intervals of a healthy client that discovery has found. None unless the fleet is large."""
 
 
 def build_poll_config(settings: Settings) -> PollConfig:
@@ -51,6 +76,12 @@ def build_poll_config(settings: Settings) -> PollConfig:
         max_age=_max_age(settings),
         client_health_interval=client_interval,
     )
+
+
+def find_long_intervals(agents: Iterable[Agent]) -> LongIntervals | None:
+    """Return the intervals of a healthy client in a fleet of these ``agents``, or None if the fleet is not large."""
+    clients = sum(agent.is_discovered_client for agent in agents)
+    return next((row for row in reversed(LONG_INTERVALS) if clients > row.clients), None)
 
 
 def _timeout(settings: Settings) -> float:

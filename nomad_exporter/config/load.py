@@ -13,6 +13,7 @@ from nomad_exporter.config import task, warnings
 from nomad_exporter.config.consul_variables import reject_plain_http, with_consul_variables
 from nomad_exporter.config.errors import ConfigError, DocumentError, UnreadableFile
 from nomad_exporter.config.file import File
+from nomad_exporter.config.intervals import PACE_SETTINGS
 from nomad_exporter.config.listed import build_agents, build_seeds
 from nomad_exporter.config.model import Config, build_agent, build_config, build_seed
 from nomad_exporter.config.parsers import reject_placeholder
@@ -75,7 +76,14 @@ def load_config(raw: RawSettings, host_name: str, get_node_name: GetNodeName, co
         *warnings.about_unused_job_settings(settings, config.jobs, raw, file),
         *warnings.about_consul(settings, config.checks.consul, raw, file),
     )
-    return replace(config, warnings=all_warnings, own_agent=monitored.own_agent, file=raw.file, keys=file.keys)
+    return replace(
+        config,
+        warnings=all_warnings,
+        own_agent=monitored.own_agent,
+        has_own_pace=any(field not in raw.defaults or field in file.settings for field in PACE_SETTINGS),
+        file=raw.file,
+        keys=file.keys,
+    )
 
 
 @_without_garbage_collection()

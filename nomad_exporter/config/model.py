@@ -10,7 +10,7 @@ from pathlib import Path
 
 from nomad_exporter.config.checks import ChecksConfig, build_checks_config
 from nomad_exporter.config.errors import ConfigError
-from nomad_exporter.config.intervals import PollConfig, build_poll_config, limit_requests
+from nomad_exporter.config.intervals import PollConfig, build_poll_config, find_long_intervals, limit_requests
 from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls
@@ -53,6 +53,8 @@ class Config:
     """
     settings: Settings
     poll: PollConfig
+    has_own_pace: bool = False
+    """Whether the user has set one of the ``PACE_SETTINGS``, even if to its default."""
     jobs: JobsConfig
     checks: ChecksConfig
     thresholds: Thresholds
@@ -78,9 +80,10 @@ class Config:
             return self
         fleet = build_config(self.settings, agents)
         jobs = replace(self.jobs, max_age=fleet.jobs.max_age)
-        return replace(
-            self, agents=agents, poll=fleet.poll, jobs=jobs, thresholds=fleet.thresholds, warnings=fleet.warnings
-        )
+        poll = fleet.poll
+        if not self.has_own_pace:
+            poll = replace(poll, long_intervals=find_long_intervals(agents))
+        return replace(self, agents=agents, poll=poll, jobs=jobs, thresholds=fleet.thresholds, warnings=fleet.warnings)
 
 
 def build_config(

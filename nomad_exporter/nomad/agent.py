@@ -267,6 +267,11 @@ class Agent:
         name = self.tls.server_name or ""
         return name.startswith("client.") and name.endswith(".nomad")
 
+    @property
+    def is_discovered_client(self) -> bool:
+        """Whether discovery has found the agent as a client."""
+        return self.is_discovered and self.is_client
+
 
 def name_in_region(name: str, region: str) -> str:
     """Return the name of an agent in a cluster of several regions. Gossip has the same form: ``s1.east``."""

@@ -20,7 +20,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import A, Source
 from nomad_exporter.regions.choice import servers_to_ask
-from nomad_exporter.regions.listing import describe_server
+from nomad_exporter.regions.listing import Listing, describe_server
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.regions.subject import RegionSource, Subject
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
@@ -52,6 +52,8 @@ class RegionReader:
     clock: Clock
     on_changes: Callable[[Sequence[Event]], None]
     """Receives what an attempt has changed about a server, such as that its polls now fail."""
+    on_listing: Callable[[Listing[Any, Any]], None] = lambda _: None
+    """Receives the listing after each successful read."""
     without_blocking_polls: Callable[[], AbstractContextManager[object]] = nullcontext
     """Returns the context in which a read runs. The context lets polls of agents go on while a long list is decoded."""
 
@@ -137,6 +139,7 @@ class RegionReader:
         # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)
+        self.on_listing(entry.listing)
         return reading
 
     def _is_still_server_of(self, region: RegionKey, agent: Agent) -> bool:

@@ -8,8 +8,11 @@ name of the poll, which spreads many polls over the interval.
 Backoff: after runs that hung, a poll waits 2, 4, 8, … intervals, but at most ``MAX_BACKOFF_SECONDS``. The first run
 that does not hang ends the backoff.
 
+Pace: a poll can choose another interval after each run. It then has the same phase within that interval.
+
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
-and so the number of threads. Polls in backoff cannot use the last ``RESERVE`` places.
+and so the number of threads. Polls in backoff cannot use the last ``RESERVE`` places. Polls with a pace, of which there
+can be thousands, cannot use the last half of these places.
 """
 
 from __future__ import annotations
@@ -64,6 +67,8 @@ class ScheduledPoll:
     """What is polled. A new target ends the backoff."""
     is_wanted: Callable[[], bool] = field(compare=False, default=lambda: True)
     """Called when the poll is due. The poll does not run while this returns False."""
+    pace: Callable[[], float] | None = field(compare=False, default=None)
+    """Returns the interval until the next run, which is never shorter than ``interval``. Called after each run."""
 
 
 @dataclass(slots=True, eq=False)
@@ -85,11 +90,23 @@ class TimetableEntry:
 
 def next_due(poll: ScheduledPoll, after: float, hung_runs: int = 0) -> float:
     """Return the first time later than ``after`` at which ``poll`` is due, with the backoff for ``hung_runs``."""
-    offset = clock.phase(poll.name) * poll.interval
-    elapsed_intervals = math.floor((after - offset) / poll.interval)
-    max_intervals = max(1, math.floor(MAX_BACKOFF_SECONDS / poll.interval))
+    interval = _current_interval(poll)
+    offset = clock.phase(poll.name) * interval
+    elapsed_intervals = math.floor((after - offset) / interval)
+    max_intervals = max(1, math.floor(MAX_BACKOFF_SECONDS / interval))
     intervals_to_wait = min(1 << min(hung_runs, _MAX_DOUBLINGS), max_intervals)
-    return offset + (elapsed_intervals + intervals_to_wait) * poll.interval
+    return offset + (elapsed_intervals + intervals_to_wait) * interval
+
+
+def _current_interval(poll: ScheduledPoll) -> float:
+    """Return the interval that ``poll`` has now. If its ``pace`` raises an exception, that is its usual interval."""
+    if poll.pace is None:
+        return poll.interval
+    try:
+        return poll.pace()
+    except Exception as error:  # noqa: BLE001  # The poll would never run again.
+        _log.internal_error(error, during="poll", poll=poll.name)
+        return poll.interval
 
 
 class Timetable:
@@ -100,6 +117,7 @@ class Timetable:
         self._reserve = reserve
         self._entries: dict[str, TimetableEntry] = {}
         self._regular = _Queue()
+        self._with_pace = _Queue()
         self._in_backoff = _Queue()
         self._running = 0
 
@@ -153,8 +171,9 @@ class Timetable:
     def take(self, now: float) -> list[TimetableEntry]:
         """Return the polls to run now. Each counts as running until it is passed to ``end``."""
         regular = self._take_from(self._regular, now, limit=self._capacity)
+        with_pace = self._take_from(self._with_pace, now, limit=self._capacity - self._reserve // 2)
         in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
-        return regular + in_backoff
+        return regular + with_pace + in_backoff
 
     def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
@@ -178,7 +197,7 @@ class Timetable:
 
         That poll may turn out to be unwanted or removed.
         """
-        return min(self._regular.next_due(), self._in_backoff.next_due())
+        return min(self._regular.next_due(), self._with_pace.next_due(), self._in_backoff.next_due())
 
     def _take_from(self, queue: _Queue, now: float, limit: int) -> list[TimetableEntry]:
         """Take due polls from ``queue`` while fewer than ``limit`` polls are running."""
@@ -199,6 +218,8 @@ class Timetable:
     def _enqueue(self, entry: TimetableEntry) -> None:
         if entry.hung_runs:
             self._in_backoff.push(entry)
+        elif entry.poll.pace:
+            self._with_pace.push(entry)
         else:
             self._regular.push(entry)
 

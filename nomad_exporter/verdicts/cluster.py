@@ -205,7 +205,7 @@ def cluster_states(
     """
     unpolled_agents = [evaluation.snapshot.agent for evaluation in evaluations if not evaluation.snapshot.is_polled]
     # Discovered clients do not count here. New clients join all the time, and none of them can be a voter.
-    unpolled_clusters = {agent.cluster for agent in unpolled_agents if not (agent.is_discovered and agent.is_client)}
+    unpolled_clusters = {agent.cluster for agent in unpolled_agents if not agent.is_discovered_client}
     if unpolled_agents:
         evaluations = _without_new_agents(evaluations)
 

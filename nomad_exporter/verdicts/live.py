@@ -81,7 +81,9 @@ def live(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
 
 def _count_recent_failures(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> int:
     """Return the number of health polls in a row without a response, or 0 if even the newest of them is too old."""
-    if snapshot.unresponsive_at is None or now.since(snapshot.unresponsive_at) > thresholds.stall_timeout:
+    if snapshot.unresponsive_at is None:
+        return 0
+    if now.since(snapshot.unresponsive_at) - snapshot.rest > thresholds.stall_timeout:
         return 0
     return snapshot.consecutive_failures
 
@@ -107,7 +109,7 @@ def find_missing_polls(question: Question, snapshot: Snapshot, now: Instant, thr
     if snapshot.last_poll_ended is None:
         return Verdict(question, VerdictReason.STARTING, "The first poll of the agent has not ended yet.")
     idle_seconds = now.since(snapshot.last_poll_ended)
-    if idle_seconds > thresholds.stall_timeout:
+    if idle_seconds - snapshot.rest > thresholds.stall_timeout:
         message = f"The exporter has not polled the agent for {humanize(idle_seconds)}."
         return Verdict(question, VerdictReason.EXPORTER_STALLED, message)
     return None

@@ -49,7 +49,9 @@ _SHOWN_BY_SELF = {
 }
 """The problems of each role that the exporter finds in ``self``, and that Nomad's own health check may miss."""
 
-_HEARTBEAT_TTL = "client.heartbeat_ttl"
+HEARTBEAT_TTL = "client.heartbeat_ttl"
+
+_READY_BEFORE_REST = Verdict(Question.READY, VerdictReason.OK, "The client was ready at its last poll.")
 
 _not_ready = partial(Verdict, Question.READY)
 
@@ -75,17 +77,19 @@ def ready(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
 def _ready_verdict(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict:
     """Return the verdict about an agent without a known problem. Say what the exporter could not check."""
     health = snapshot[HEALTH]
-    if health.failure or health.age(now) > thresholds.max_health_age:
+    if health.failure or health.age_without_rest(now) > thresholds.max_health_age:
         message = f"Ready {humanize(health.age(now))} ago; no poll has succeeded since{in_brackets(health.failure)}."
         return Verdict(Question.READY, VerdictReason.OK, message)
     self_state = snapshot[SELF]
-    if self_state.age(now) > thresholds.max_age:
+    if self_state.age_without_rest(now) > thresholds.max_age:
         message = f"Ready by Nomad's own health check; the exporter can check no more{in_brackets(self_state.failure)}."
         not_checked = tuple(reason for role in sorted(snapshot.roles) for reason in _SHOWN_BY_SELF[role])
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=not_checked)
     if self_state.answer and _lacks_heartbeat_ttl(self_state.answer):
         message = "Ready by Nomad's own health check; the client does not report its heartbeat TTL."
         return Verdict(Question.READY, VerdictReason.OK, message, not_checked=_SHOWN_BY_SELF[Role.CLIENT])
+    if health.age(now) > thresholds.max_health_age:
+        return _READY_BEFORE_REST
     return _fully_ready(snapshot.roles)
 
 
@@ -94,7 +98,7 @@ def _lacks_heartbeat_ttl(agent_self: AgentSelf) -> bool:
 
     A TTL of ``0s`` is a report: it says that the client is not registered.
     """
-    is_reported = _HEARTBEAT_TTL in agent_self.numbers or _HEARTBEAT_TTL in agent_self.null_paths
+    is_reported = HEARTBEAT_TTL in agent_self.numbers or HEARTBEAT_TTL in agent_self.null_paths
     return Role.CLIENT in agent_self.roles and not is_reported
 
 
@@ -113,7 +117,7 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
 
     failure = state.failure
     last_conclusive = state.evidence
-    if failure and failure.is_own and last_conclusive and now.since(last_conclusive.ended) <= thresholds.max_age:
+    if failure and failure.is_own and last_conclusive and last_conclusive.age_without_rest(now) <= thresholds.max_age:
         # The exporter is at fault, so the last poll that proved anything still holds. A good answer holds only while
         # nothing suggests that the agent has restarted.
         if isinstance(last_conclusive.outcome, Failure):
@@ -126,7 +130,7 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
     if failure:
         message = f"Poll of /v1/agent/health failed{in_brackets(failure)}."
         return failed_poll_verdict(Question.READY, snapshot, failure, message)
-    if state.age(now) > max(thresholds.max_health_age, thresholds.max_age):
+    if state.age_without_rest(now) > max(thresholds.max_health_age, thresholds.max_age):
         message = f"The exporter has not polled /v1/agent/health for {humanize(state.age(now))}."
         return _not_ready(VerdictReason.EXPORTER_STALLED, message)
     return None
@@ -181,7 +185,7 @@ def _find_self_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thresh
         return _not_ready(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
     if snapshot.history.refused_at:
         return _refused_connection_verdict(snapshot, snapshot.history.refused_at)
-    if state.age(now) <= thresholds.max_age:
+    if state.age_without_rest(now) <= thresholds.max_age:
         return None
     if state.answer and _is_only_fault_of_exporter(snapshot, state.failure):
         return None
@@ -296,9 +300,9 @@ def _find_client_problem(agent_self: AgentSelf | None, thresholds: Thresholds) -
     """Return a problem if the agent is a client that is not registered or has missed its heartbeat."""
     if agent_self is None or Role.CLIENT not in agent_self.roles:
         return None
-    if _HEARTBEAT_TTL in agent_self.null_paths:  # Nomad reports a TTL of 0s, which is decoded as null.
+    if HEARTBEAT_TTL in agent_self.null_paths:  # Nomad reports a TTL of 0s, which is decoded as null.
         return _not_ready(VerdictReason.NOT_REGISTERED, "The client has not registered with a server since it started.")
-    ttl = agent_self.numbers.get(_HEARTBEAT_TTL)
+    ttl = agent_self.numbers.get(HEARTBEAT_TTL)
     heartbeat_age = agent_self.numbers.get("client.last_heartbeat")
     grace = thresholds.heartbeat_grace
     # The age of the answer is not added to the age of the heartbeat. A client sends its next heartbeat only when the

@@ -19,6 +19,7 @@ from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import build_cluster_report, build_gap_report, build_report, clusters_with_quorum
 from nomad_exporter.verdicts.summaries import NO_AGENT, clusters_to_dict, summarize
+from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site
 
@@ -38,6 +39,8 @@ def verdict(question: Question, site: Site, request: Request, now: Instant) -> R
         require_clusters(site, clusters)
         entries = tuple(entry for entry in entries if entry.snapshot.agent.cluster in clusters)
     evaluations = evaluate_agents(site, entries, now, [question])
+    if site.pacer and question is not Question.QUORUM and "agent" in request.query_params:
+        evaluations = without_outdated(evaluations, site.pacer)
     if evaluations:
         report = _report(evaluations, question, now, site.store.shared_names)
     elif gap:

@@ -11,6 +11,7 @@ from urllib.parse import quote
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.server.http import HTTPError, Request, Respond, Response
 from nomad_exporter.server.lanes import Lane
+from nomad_exporter.web.resting_clients import end_rests
 from nomad_exporter.web.route import Handler, HandlerResult, Route
 from nomad_exporter.web.routes import ROUTES
 from nomad_exporter.web.site import Site
@@ -37,6 +38,8 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
             site = get_site()
             if route.is_probe and site.own_agent:
                 request = _with_default_agent(request, site.own_agent)
+            if route.ends_rests and site.pacer:
+                await end_rests(site.pacer, site, request, clock())
             if route.lane and route.is_slow(site, request):
                 # On the event loop, a slow handler would delay the health probes.
                 call = partial(_call_handler, route.handler, get_site, request, clock)

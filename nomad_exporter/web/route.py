@@ -38,6 +38,8 @@ class Route:
     """Whether the status page of a single agent links to the route."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
+    ends_rests: bool = False
+    """Whether the clients that a request names need recent polls, even in a large fleet."""
     lane: str = ""
     """The name of the lane in which the handler runs. If empty, the handler runs on the event loop.
 

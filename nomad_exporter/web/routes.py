@@ -39,19 +39,22 @@ _METRICS = Route(
 # HAProxy's "option httpchk PATH" sends OPTIONS.
 _probe = partial(Route, is_probe=True, methods=("GET", "HEAD", "OPTIONS"))
 _verdict = partial(_probe, is_per_agent=True, lane=VERDICTS)
+_bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, ends_rests=True)
 
 _LINKED = (
-    _probe(path="/health", handler=bridge, summary=_BRIDGE_SUMMARY, is_per_agent=True),
+    _bridge(path="/health", is_per_agent=True),
     _verdict(
         path="/health/live",
         handler=partial(verdict, Question.LIVE),
         summary="the verdict live",
+        ends_rests=True,
         is_slow=is_about_several_agents,
     ),
     _verdict(
         path="/health/ready",
         handler=partial(verdict, Question.READY),
         summary="the verdict ready",
+        ends_rests=True,
         has_strict_query=True,
         is_slow=is_about_several_agents,
     ),
@@ -105,7 +108,7 @@ _LINKED = (
 """The routes to which the status page links, apart from the metrics."""
 
 _UNLINKED = (
-    _probe(path="/v1/agent/health", handler=bridge, summary=_BRIDGE_SUMMARY),
+    _bridge(path="/v1/agent/health"),
     Route(
         path="/-/reload",
         handler=reload,

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import StrEnum
 from typing import TypeVar
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
@@ -50,6 +51,14 @@ def select_agent(site: Site, request: Request, now: Instant) -> Entry[Rendered]:
         if len(entries) == 1:
             return entries[0]
     raise HTTPError(400, f"select one agent with ?agent=NAME (known: {_list_agents(site)})")
+
+
+def named_snapshots(site: Site, request: Request) -> Iterator[Snapshot]:
+    """Yield the newest snapshot of each agent that the request names. Skip the names that are unknown."""
+    clusters = request.query_params.get("cluster", ())
+    for name in request.query_params.get("agent", ()):
+        for entry in _find_agents(site, name, clusters):
+            yield entry.snapshot
 
 
 def _require_agent(site: Site, name: str, clusters: Collection[str], now: Instant) -> Entry[Rendered]:

@@ -10,6 +10,7 @@ from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.changes.events import DatedEvent
 from nomad_exporter.conclusions.knowledge import Knowledge
+from nomad_exporter.conclusions.pace import Pacer
 from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
@@ -38,6 +39,8 @@ class Site(Knowledge):
     """Returns the newest events of the change log, the oldest first."""
     sightings: Sightings = field(default_factory=Sightings)
     """When the scrapes have first shown each problem."""
+    pacer: Pacer | None = None
+    """Is told which clients the probes ask about. None unless the fleet is large."""
     own_agent: str = ""
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
 

@@ -31,7 +31,7 @@ class AgentAtScrape(NamedTuple):
 
     def is_fresh(self, source: Source[Any]) -> bool:
         """Return whether the newest answer of ``source`` is not too old to be exported."""
-        return self.evaluation.snapshot[source].age(self.now) <= self.max_age
+        return self.evaluation.snapshot[source].age_without_rest(self.now) <= self.max_age
 
     def is_current(self, source: Source[Any]) -> bool:
         """Return whether the newest answer of ``source`` still holds at this moment: no later poll has failed."""
@@ -59,7 +59,7 @@ def _up(agent: AgentAtScrape) -> Samples:
     if state.last is None:
         return ()
     # An old answer is not "up": the poller may be stuck, for example in name resolution.
-    is_fresh = agent.now.since(state.last.ended) <= agent.max_age
+    is_fresh = state.last.age_without_rest(agent.now) <= agent.max_age
     return one(int(state.failure is None and is_fresh))
 
 

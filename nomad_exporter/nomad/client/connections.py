@@ -169,8 +169,10 @@ class Connections(HTTPAdapter):
         return True
 
     def _keep(self, connection: _Connection) -> None:
-        """Keep a connection for the next request, or close it if another connection is idle already."""
-        if self._idle:
+        """Keep a connection for the next request, unless another connection is idle or file descriptors are scarce."""
+        # The system hands out the lowest free descriptor, so a high one means that few are left.
+        is_scarce = self._agent.is_client and connection.sock.fileno() > self._network.max_idle_descriptor
+        if self._idle or is_scarce:
             connection.sock.close()
         else:
             self._idle.append(connection)

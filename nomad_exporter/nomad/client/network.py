@@ -17,6 +17,9 @@ Only one polling thread computes at a time. Inside the block, the thread gives u
 At the end of the block, the thread waits for its next turn.
 """
 
+SPARE_DESCRIPTORS = 2048
+"""How many file descriptors idle connections to clients leave to the running polls, unless that is over a quarter."""
+
 
 @dataclass(frozen=True, slots=True)
 class Network:
@@ -28,3 +31,8 @@ class Network:
     max_descriptor: float = math.inf
     """The greatest file descriptor that a connection to an agent may have. The rest is reserved for other work."""
     waiting: Waiting = nullcontext
+
+    @property
+    def max_idle_descriptor(self) -> float:
+        """The greatest file descriptor of a connection to a client that stays open between polls."""
+        return self.max_descriptor - min(SPARE_DESCRIPTORS, self.max_descriptor / 4)

@@ -1,0 +1,41 @@
+"""Probes that name a client of a large fleet, whose last poll may be minutes old."""
+
+from __future__ import annotations
+
+import asyncio
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.pace import Pacer
+from nomad_exporter.server.http import Request
+from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.verdicts.reasons import VerdictReason
+from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.web.selection import named_snapshots
+from nomad_exporter.web.site import Site
+
+WAIT_SECONDS = 0.8
+"""How long a probe waits for the polls that it has caused. The kubelet gives a probe one second by default."""
+
+_CHECK_SECONDS = 0.01
+
+OUTDATED = "The exporter polls this client rarely unless probes ask about it, and the new poll has not ended yet."
+
+
+async def end_rests(pacer: Pacer, site: Site, request: Request, now: Instant) -> None:
+    """End the rest of each client that a probe names. Wait briefly for new polls if the last ones are too old."""
+    for snapshot in named_snapshots(site, request):
+        pacer.record_probe(snapshot, now)
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + WAIT_SECONDS
+    while any(map(pacer.is_outdated, named_snapshots(site, request))) and loop.time() < deadline:
+        await asyncio.sleep(_CHECK_SECONDS)
+
+
+def without_outdated(evaluations: list[Evaluation], pacer: Pacer) -> list[Evaluation]:
+    """Return the evaluations, but with the reason ``starting`` for each client whose new polls have not ended."""
+    return [_as_starting(each) if pacer.is_outdated(each.snapshot) else each for each in evaluations]
+
+
+def _as_starting(evaluation: Evaluation) -> Evaluation:
+    verdicts = {question: Verdict(question, VerdictReason.STARTING, OUTDATED) for question in evaluation.verdicts}
+    return evaluation._replace(verdicts=verdicts)
