@@ -135,6 +135,13 @@ class Store(Generic[R]):
             snapshot = replace(snapshot.cleared(*snapshot.states), other_agent=None)
         return self._rendered_anew(snapshot)
 
+    def render_with(self, render: Render[R]) -> None:
+        """Use ``render`` from now on. If it is another function than before, render all agents again."""
+        with self._lock:
+            if render is not self._render:
+                self._render = render
+                self._entries = {key: self._rendered_anew(entry.snapshot) for key, entry in self._entries.items()}
+
     def _rendered_anew(self, snapshot: Snapshot) -> Entry[R]:
         return Entry(snapshot, self._render(snapshot, None, None))
 

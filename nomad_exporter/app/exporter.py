@@ -11,7 +11,7 @@ from typing import Any
 
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
-from nomad_exporter.agents.store import Store
+from nomad_exporter.agents.store import Render, Store
 from nomad_exporter.app.fleet import Fleet, find_rests, poll_name, usual_interval
 from nomad_exporter.app.runtime import SYSTEM_RUNTIME, Runtime
 from nomad_exporter.app.subjects import subjects
@@ -37,7 +37,7 @@ from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.jobs.read.check_results import RegionChecks
-from nomad_exporter.metrics.render import render_agent
+from nomad_exporter.metrics.render import Rendered, render_agent, render_agent_minimally
 from nomad_exporter.metrics.render_region import render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nodes.subject import NODES
@@ -107,7 +107,7 @@ class Exporter:
 
         self.self_metrics = SelfMetrics(dropped_lines, has_process=not config.server.disable_exporter_metrics)
         self.record_reload("configuration", is_successful=True)
-        self._agents = Store(config.agents, render_agent)
+        self._agents = Store(config.agents, _agent_renderer(config))
         self._regions = RegionStore(render_listing)
         self._change_log = ChangeLog(self._clock)
         self._watch = Watch(self._change_log, lambda: self.site, self._clock, self._hasten_verdicts)
@@ -271,6 +271,7 @@ class Exporter:
 
     def _replace_agents(self, config: Config) -> None:
         self._agents.replace(config.agents, waits_for_clients=config.poll.long_intervals is None)
+        self._agents.render_with(_agent_renderer(config))
         self._fleet.apply(config)
         self._pacer.forget_removed()
         consul = [config.checks.consul] if config.checks.consul else []
@@ -374,6 +375,10 @@ class Exporter:
                 self._schedule.remove(poll.name)
         with self._workers.waiting():  # The store of regions may be rendering a long list.
             self._regions.keep(self._agents.regions())
+
+
+def _agent_renderer(config: Config) -> Render[Rendered]:
+    return render_agent_minimally if config.settings.minimal_client_metrics else render_agent
 
 
 def _agent_sources(config: Config) -> tuple[AgentSource[Any], ...]:

@@ -22,7 +22,7 @@ from nomad_exporter.jobs.read.source import JobOptions, read_jobs
 from nomad_exporter.jobs.subject import CHECKS, JOBS
 from nomad_exporter.metrics.families.checks import CHECK_METRICS
 from nomad_exporter.metrics.families.jobs import job_metrics
-from nomad_exporter.metrics.families.nodes import NODE_METRICS
+from nomad_exporter.metrics.families.nodes import MINIMAL_NODE_METRICS, NODE_METRICS
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
@@ -64,7 +64,7 @@ def subjects(
         interval=config.poll.interval,
         timeout=config.poll.timeout,
         max_age=config.poll.max_age,
-        metrics=NODE_METRICS,
+        metrics=MINIMAL_NODE_METRICS if config.settings.minimal_client_metrics else NODE_METRICS,
         annotate=partial(with_names, node_names(discoveries)),
         judge=judge_nodes,
     )

@@ -494,6 +494,11 @@ class Settings:
     disable_exporter_metrics: bool = _switch(
         "web.disable-exporter-metrics", "Leave out the metrics of the exporter's process.", has_check_flag=False
     )
+    minimal_client_metrics: bool = _switch(
+        "web.minimal-client-metrics",
+        "Export only the metrics of Nomad clients that the alerts need.",
+        has_check_flag=False,
+    )
     enable_lifecycle: bool = _switch(
         "web.enable-lifecycle", "Enable reloading the configuration by POST /-/reload.", has_check_flag=False
     )

@@ -59,6 +59,8 @@ class Family(Generic[T]):
     type: Literal["gauge", "counter"] = "gauge"
     lifetime: Lifetime = Lifetime.MAX_AGE
     """How long the samples of an answer are exported."""
+    is_essential: bool = False
+    """Whether clients and nodes keep the family with ``--web.minimal-client-metrics``."""
 
     @cached_property
     def header(self) -> Header:

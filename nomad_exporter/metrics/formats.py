@@ -69,8 +69,13 @@ Chunks = tuple[bytes, ...]
 """Rendered sample lines, with one chunk for each family of a table, in the order of the table."""
 
 
-def render_table(table: Sequence[Family[T]], data: T, labels: str) -> Chunks:
-    """Render the sample lines of each family of ``table``, as ``render_family`` does."""
+def render_table(table: Sequence[Family[T]], data: T, labels: str, *, is_minimal: bool = False) -> Chunks:
+    """Render the sample lines of each family of ``table``, as ``render_family`` does.
+
+    With ``is_minimal``, only the essential families have lines.
+    """
+    if is_minimal:
+        return tuple([render_family(family, data, labels) if family.is_essential else b"" for family in table])
     return tuple([render_family(family, data, labels) for family in table])
 
 

@@ -115,8 +115,9 @@ def _sections(
     for cluster_family in CLUSTERS:
         yield headers[cluster_family.name], [render_family(cluster_family, cluster, "") for cluster in clusters]
     labelled = [(agent, lines.labels) for agent, lines in zip(agents, rendered, strict=True)]
+    complete = [pair for pair, lines in zip(labelled, rendered, strict=True) if not lines.is_minimal]
     for family in VERDICTS:
-        yield headers[family.name], [_render_at_scrape(family, labelled)]
+        yield headers[family.name], [_render_at_scrape(family, labelled if family.is_essential else complete)]
     yield from _table_sections(POLLS, [chunks for lines in rendered for chunks in lines.polls.values()], headers)
     yield headers[OMITTED.name], [answer.omitted for lines in rendered for answer in lines.answers.values()]
     yield from _table_sections(TRANSITIONS, [lines.transitions for lines in rendered], headers)

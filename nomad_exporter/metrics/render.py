@@ -27,7 +27,7 @@ from nomad_exporter.metrics.formats import (
     render_table,
     unique_samples,
 )
-from nomad_exporter.nomad.models import AgentSelf
+from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import SELF, Source
 from nomad_exporter.nomad.stats import Number
 
@@ -66,6 +66,8 @@ class Rendered(Struct, frozen=True):
     answers: Mapping[Source[Any], RenderedAnswer] = {}
     series: Budget[SeriesKey] = _NEW_BUDGET
     """The series that ``answers`` have had in this hour."""
+    is_minimal: bool = False
+    """Whether the agent has only the essential families."""
 
 
 def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None) -> Rendered:
@@ -73,8 +75,17 @@ def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rende
 
     Without ``source`` or without ``previous``, render everything.
     """
-    if source is None or previous is None:
-        rendered = _render_everything(snapshot)
+    return _render(snapshot, source, previous, is_minimal=False)
+
+
+def render_agent_minimally(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None) -> Rendered:
+    """Render a snapshot like ``render_agent``, but give an agent that is only a client only the essential families."""
+    return _render(snapshot, source, previous, is_minimal=snapshot.known_roles == {Role.CLIENT})
+
+
+def _render(snapshot: Snapshot, source: Source[Any] | None, previous: Rendered | None, *, is_minimal: bool) -> Rendered:
+    if source is None or previous is None or previous.is_minimal != is_minimal:
+        rendered = _render_everything(snapshot, is_minimal=is_minimal)
     else:
         rendered = _render_changes(snapshot, source, previous)
     if snapshot[SELF].answer is None:
@@ -82,7 +93,7 @@ def render_agent(snapshot: Snapshot, source: Source[Any] | None, previous: Rende
     return rendered
 
 
-def _render_everything(snapshot: Snapshot) -> Rendered:
+def _render_everything(snapshot: Snapshot, *, is_minimal: bool) -> Rendered:
     agent = snapshot.agent
     labels = name_labels(agent.name, agent.cluster)
     configured_labels = [format_label(name, value) for name, value in agent.labels]
@@ -90,8 +101,11 @@ def _render_everything(snapshot: Snapshot) -> Rendered:
         snapshot,
         labels,
         agent_info=render_family(AGENT_INFO, agent, ",".join((labels, *configured_labels))),
-        polls={state.source: render_table(POLLS, state, labels) for state in snapshot.source_states},
-        transitions=render_table(TRANSITIONS, snapshot.history, labels),
+        polls={
+            state.source: render_table(POLLS, state, labels, is_minimal=is_minimal) for state in snapshot.source_states
+        },
+        transitions=render_table(TRANSITIONS, snapshot.history, labels, is_minimal=is_minimal),
+        is_minimal=is_minimal,
     )
     for source, state in snapshot.states.items():
         if state.answer is not None:
@@ -105,10 +119,10 @@ def _render_changes(snapshot: Snapshot, source: Source[Any], previous: Rendered)
         if state is previous.snapshot[state.source]:
             polls[state.source] = previous.polls[state.source]
         else:
-            polls[state.source] = render_table(POLLS, state, previous.labels)
+            polls[state.source] = render_table(POLLS, state, previous.labels, is_minimal=previous.is_minimal)
     transitions = previous.transitions
     if snapshot.history.counts is not previous.snapshot.history.counts:
-        transitions = render_table(TRANSITIONS, snapshot.history, previous.labels)
+        transitions = render_table(TRANSITIONS, snapshot.history, previous.labels, is_minimal=previous.is_minimal)
     answers = {kept: answer for kept, answer in previous.answers.items() if snapshot[kept].answer}
     rendered = replace(previous, snapshot=snapshot, polls=polls, transitions=transitions, answers=answers)
     if _needs_rendering(snapshot, source, previous):
@@ -142,8 +156,11 @@ def _render_answer(rendered: Rendered, source: Source[Any]) -> Rendered:
     state = rendered.snapshot[source]
     answer: Any = state.answer
     families = ANSWERS.get(source, ())  # The families of an answer about the region are in the store of regions.
-    samples_by_family = [(family, unique_samples(family.samples(answer))) for family in families]
-    stats = _unknown_stats(answer, rendered.snapshot)
+    samples_by_family = [
+        (family, unique_samples(family.samples(answer)) if family.is_essential or not rendered.is_minimal else {})
+        for family in families
+    ]
+    stats = {} if rendered.is_minimal else _unknown_stats(answer, rendered.snapshot)
 
     keys: list[SeriesKey] = [
         (family.name, values) for family, samples in samples_by_family if family.labels for values in samples

@@ -49,7 +49,7 @@ class Situation:
         """
         frozen = all(recorded.status is None for recorded in self.answers.values())
         if path.startswith("/v1/nodes?") and not frozen:
-            return NO_NODES
+            return self.answers.get("/v1/nodes", NO_NODES)
         return self.answers.get(path) or Recorded(None if frozen else 404, b"", None, 0.0)
 
 

@@ -41,6 +41,7 @@ DEFAULTS: dict[str, Any] = {
     "telemetry_path": "/metrics",
     "max_requests": 40,
     "disable_exporter_metrics": False,
+    "minimal_client_metrics": False,
     "enable_lifecycle": False,
     "log_level": "info",
     "log_format": "logfmt",

@@ -6,7 +6,7 @@ The polls are greenlets, so tests that use this module need the mark ``no_cover`
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from nomad_exporter.app.exporter import Exporter
@@ -62,8 +62,9 @@ class SimulatedExporter:
         """Let ``seconds`` pass."""
         self.loop.run_until(self.loop.now + seconds)
 
-    def reload(self) -> None:
+    def reload(self, **changed_settings: Any) -> None:
         """Reload the configuration, which lists the agents that ``situations`` has now."""
+        self._settings = replace(self._settings, **changed_settings)
         self._exporter.reload()
 
     def get(self, target: str) -> Response:

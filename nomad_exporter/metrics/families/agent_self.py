@@ -124,6 +124,7 @@ INFO: Family[AgentSelf] = Family(
     _agent_info,
     ("member", "nomad_region", "datacenter", "version", "role"),
     lifetime=Lifetime.CONFIGURED,
+    is_essential=True,
 )
 
 
@@ -134,7 +135,13 @@ def registered_info(registration: Registration, region: str) -> Samples:
 
 FAMILIES: tuple[Family[AgentSelf], ...] = (
     INFO,
-    _gauge("acl_enabled", "Whether ACLs are enabled.", "config.ACL.Enabled", lambda a: _bool(a.acl_enabled)),
+    Family(
+        PREFIX + "acl_enabled",
+        "Whether ACLs are enabled.",
+        "self: config.ACL.Enabled",
+        lambda answer: one(_bool(answer.acl_enabled)),
+        is_essential=True,
+    ),
     _gauge("tls_http", "Whether the agent serves HTTPS.", "config.TLSConfig.EnableHTTP", lambda a: _bool(a.tls_http)),
     _gauge(
         "tls_verify_https_client",

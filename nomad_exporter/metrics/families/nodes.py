@@ -6,6 +6,7 @@ Their label ``agent`` is the name of the node's discovered agent, or else the na
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from nomad_exporter.metrics.family import Family, Samples, info, one, states, with_leading_labels
 from nomad_exporter.metrics.formats import name_labels
@@ -31,14 +32,22 @@ _COUNTS = region_family(
 
 
 def _of_node(
-    name: str, help: str, field: str, value: Callable[[JudgedNode], Samples], labels: tuple[str, ...] = ()
+    name: str,
+    help: str,
+    field: str,
+    value: Callable[[JudgedNode], Samples],
+    labels: tuple[str, ...] = (),
+    *,
+    is_essential: bool = False,
 ) -> Family[InRegion[JudgedNode]]:
     """Return a family whose samples have the label of the region before the ``labels``."""
 
     def samples(node: InRegion[JudgedNode]) -> Samples:
         return with_leading_labels((node.region.name,), value(node.value))
 
-    return Family(f"nomad_node_{name}", help, f"nodes: {field}", samples, ("nomad_region", *labels))
+    return Family(
+        f"nomad_node_{name}", help, f"nodes: {field}", samples, ("nomad_region", *labels), is_essential=is_essential
+    )
 
 
 def _flag(value: bool | None) -> Samples:
@@ -74,6 +83,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Status",
         lambda judged: states(judged.node.status or None, NODE_STATUSES),
         ("status",),
+        is_essential=True,
     ),
     _of_node(
         "condition",
@@ -81,12 +91,14 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Status, SchedulingEligibility, Drain, LastDrain",
         lambda judged: info(judged.condition, judged.node.pool, judged.node.node_class),
         ("condition", "node_pool", "node_class"),
+        is_essential=True,
     ),
     _of_node(
         "eligible",
         "Whether Nomad may place allocations on the node.",
         "SchedulingEligibility",
         lambda judged: _flag(judged.node.eligible),
+        is_essential=True,
     ),
     _of_node(
         "draining",
@@ -107,6 +119,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Drivers",
         _failing_drivers,
         ("driver",),
+        is_essential=True,
     ),
     _of_node(
         "info",
@@ -121,6 +134,7 @@ _OF_EACH_NODE: tuple[Family[InRegion[JudgedNode]], ...] = (
         "Name",
         lambda judged: info(judged.node.own_name),
         ("member",),
+        is_essential=True,
     ),
 )
 
@@ -132,3 +146,8 @@ NODE_METRICS: SubjectMetrics[JudgedNodes, JudgedNode] = SubjectMetrics(
     item_identity=_identity,
     items_per_hour=NODES_PER_HOUR,
 )
+
+MINIMAL_NODE_METRICS = replace(
+    NODE_METRICS, item_families=tuple(family for family in _OF_EACH_NODE if family.is_essential)
+)
+"""The metrics of nodes with ``--web.minimal-client-metrics``."""

@@ -54,6 +54,7 @@ AGENT_INFO: Family[Agent] = Family(
     "configuration",
     lambda agent: [((str(agent.address),), 1)],
     ("address",),
+    is_essential=True,
 )
 """This family alone also has the labels that the configuration sets for the agent."""
 
@@ -72,6 +73,7 @@ OMITTED: Family[Omitted] = Family(
     "polls",
     lambda omitted: [((omitted.source, kind), number) for kind, number in omitted.numbers.items() if number],
     ("source", "kind"),
+    is_essential=True,
 )
 
 OMITTED_FAMILIES: Family[int] = Family(
@@ -104,6 +106,7 @@ POLLS: tuple[Family[SourceState[Any]], ...] = (
         "polls",
         _failing,
         ("source", "reason"),
+        is_essential=True,
     ),
     Family(
         "nomad_exporter_poll_duration_seconds",
@@ -125,6 +128,7 @@ POLLS: tuple[Family[SourceState[Any]], ...] = (
         "polls",
         _last_success,
         _SOURCE,
+        is_essential=True,
     ),
     Family(
         "nomad_exporter_poll_invalid_fields",

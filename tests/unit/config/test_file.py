@@ -339,8 +339,8 @@ ONE = "agents: [{name: s1, address: http://a}]\n"
         pytest.param(
             ONE + "web:\n  port: 1",
             "fleet.yml:3: web.port: unknown key; known: config_file, disable_exporter_metrics, enable_lifecycle, "
-            "external_url, listen_address, max_requests, probe_details, probe_listen_address, route_prefix, "
-            "socket_mode, systemd_socket, telemetry_path",
+            "external_url, listen_address, max_requests, minimal_client_metrics, probe_details, probe_listen_address, "
+            "route_prefix, socket_mode, systemd_socket, telemetry_path",
             id="web",
         ),
         pytest.param(

@@ -113,5 +113,5 @@ def test_settings_without_effect_on_a_single_poll_are_not_in_check() -> None:
         *("jobs", "jobs_interval", "jobs_meta", "critical_jobs", "muted_jobs"),
         *("listen", "probe_listen", "probe_details", "systemd_socket", "socket_mode", "web_config_file"),
         *("telemetry_path", "external_url", "route_prefix", "max_requests", "disable_exporter_metrics"),
-        *("enable_lifecycle", "log_level", "log_format"),
+        *("minimal_client_metrics", "enable_lifecycle", "log_level", "log_format"),
     }
