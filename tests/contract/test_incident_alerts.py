@@ -145,6 +145,21 @@ def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     assert names(*timeline.values()) - expected == set(course.others)
 
 
+ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")
+
+
+@pytest.mark.parametrize("name", [name for name in ABOUT_CLIENTS if name in share(COURSES)])
+def test_minimal_client_metrics_raise_the_same_alerts(timeline_of, tmp_path, name):
+    minimal = {"web": {"minimal_client_metrics": True}}
+    minutes = COURSES[name].fire_within
+    # This alert would fire if the setting had no effect.
+    proof = own_rules({"ClientHasAllMetrics": "nomad_node_draining or nomad_agent_client_known_servers"})
+
+    timeline = play_for_alerts(INCIDENTS[name], [minutes], [*RULES, proof], tmp_path, more_config=minimal)
+
+    assert timeline == {minute: alerts for minute, alerts in timeline_of(name).items() if minute <= minutes}
+
+
 @pytest.mark.parametrize("name", share(SLOW_TO_FIRE))
 def test_slow_alert_is_pending_until_the_repair(tmp_path, name):
     [alert] = INCIDENTS[name].alerts

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from nomad_sim.incidents.requirements import fit_options
@@ -37,14 +37,16 @@ def play_for_alerts(
     state: str = "firing",
     *,
     restart_minute: int | None = None,
+    more_config: Mapping[str, object] | None = None,
 ) -> Timeline:
     """Play the first steps of an incident, each for its ``step_minutes``. Return the alerts that have a ``state``.
 
     ``rules`` are the texts of rule files. The first step begins just after the scrape of minute 0.
     The exporter restarts just before the scrape of ``restart_minute``, which therefore finds it without any result.
+    ``more_config`` has further sections of the exporter's configuration file.
     """
     options = fit_options(Options(interval=POLL_INTERVAL), incident, chosen=())
-    demo = SimulatedDemo(options, folder, TIMING)
+    demo = SimulatedDemo(options, folder, TIMING, more_config)
     prometheus = SimulatedPrometheus(rules, demo.datacenter)
     minute = 0
 

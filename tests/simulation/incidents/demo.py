@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Coroutine, Mapping, Sequence
 from pathlib import Path
 
@@ -32,10 +33,20 @@ NOMAD_TIMING = Timing()
 
 
 class SimulatedDemo:
-    """A demo with these ``options``, from its start until ``stop``. The exporter's files are written to ``folder``."""
+    """A demo with these ``options``, from its start until ``stop``. The exporter's files are written to ``folder``.
 
-    def __init__(self, options: Options, folder: Path, timing: Timing = NOMAD_TIMING) -> None:
+    ``more_config`` has further sections of the exporter's configuration file.
+    """
+
+    def __init__(
+        self,
+        options: Options,
+        folder: Path,
+        timing: Timing = NOMAD_TIMING,
+        more_config: Mapping[str, object] | None = None,
+    ) -> None:
         self.options = options
+        self._more_config = more_config or {}
         self._folder = folder
         self.cluster = Cluster(layout.setups(options, None), timing, options.seed, 0.0)
         self.cluster.advance(CLUSTER_AGE_SECONDS)
@@ -101,7 +112,9 @@ class SimulatedDemo:
             jobs_token_file = self._folder / "jobs-token"
             jobs_token_file.write_text(JOB_READER)
             credentials = Credentials(token_file=str(token_file), jobs_token_file=str(jobs_token_file))
-        return load_file(write_exporter_config(self.options, self._server.monitored, credentials, self._folder))
+        file = write_exporter_config(self.options, self._server.monitored, credentials, self._folder)
+        file.write_text(json.dumps({**json.loads(file.read_text()), **self._more_config}))
+        return load_file(file)
 
     def _reload_exporter(self, monitored: Sequence[Setup]) -> None:
         self._exporter.reload()
