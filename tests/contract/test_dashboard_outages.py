@@ -5,6 +5,7 @@ import pytest
 from tests.support import telemetry
 from tests.support.dashboards import assert_results, queries
 from tools.dashboards.fleet import OVERALL_STATES
+from tools.dashboards.minimal import NOTE
 
 QUERIES = {query.title.removeprefix("Nomad / "): query for query in queries()}
 
@@ -150,6 +151,37 @@ def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
     expect(
         series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready / A": {f"{{{EAST}}}": 1}}
     )
+
+
+def minimal_client(name):
+    """Return the series of a ready client with ``--web.minimal-client-metrics``."""
+    return {series: value for series, value in agent(name, 1).items() if "safe_to_stop" not in series}
+
+
+def test_number_about_some_clients_does_not_stand_for_those_with_minimal_metrics(expect):
+    labels = 'nomad_cluster="prod", agent="s1", instance="a"'
+    with_both_roles = {
+        **agent("s1", 1, role="server,client"),
+        f"nomad_agent_up{{{labels}}}": 1,
+        f"nomad_agent_client_known_servers{{{labels}}}": 3,
+    }
+    known_servers = "Client / Fewest known servers / A"
+    changes = "Cluster / Newest changes / A"
+    no_change = summary("The exporter has seen no change since it started")
+
+    expect(with_both_roles, {known_servers: {"{}": 3}, changes: no_change, "Exporter / Polls / B": {}})
+    expect({**with_both_roles, **minimal_client("c1")}, {known_servers: {"{}": -1}, changes: summary("Partly unknown")})
+
+
+def test_client_with_minimal_metrics_is_counted_and_noted(expect):
+    results = {
+        "Client / Ready / A": {"{}": 1},
+        "Exporter / Agents with errors / A": {"{}": 0},
+        "Exporter / Failing polls / A": summary("No poll is failing"),
+        **{title: {"{}": 1} for title, query in QUERIES.items() if query.names == NOTE},
+    }
+
+    expect(minimal_client("c1"), results)
 
 
 def test_tasks_of_a_real_client_have_a_value_in_every_column(tmp_path):

@@ -161,6 +161,20 @@ class LineWidthProperty(Strict, tag_field="id", tag="custom.lineWidth"):
     value: int
 
 
+class HiddenAreas(Strict):
+    legend: bool
+    tooltip: bool
+    viz: bool
+
+
+class HideSeriesProperty(Strict, tag_field="id", tag="custom.hideFrom"):
+    value: HiddenAreas
+
+
+class AxisPlacementProperty(Strict, tag_field="id", tag="custom.axisPlacement"):
+    value: Literal["hidden"]
+
+
 class Override(Strict):
     matcher: Matcher
     properties: list[
@@ -180,6 +194,8 @@ class Override(Strict):
         | AlignProperty
         | FilterableProperty
         | LineWidthProperty
+        | HideSeriesProperty
+        | AxisPlacementProperty
     ]
 
 

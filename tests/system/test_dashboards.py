@@ -21,6 +21,7 @@ from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
 from tests.support.real_tools import require_tool
 from tests.support.waiting import PATIENCE, eventually
+from tools.dashboards.minimal import NOTE
 
 # All tests wait for the incidents, during which polls have less than a second.
 pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
@@ -103,7 +104,10 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Run]:
 def test_query_returns_series_with_names_of_their_own(run: Run, query: Query) -> None:
     series = run.series(query)
 
-    assert series or str(query) in EMPTY
+    if query.names == NOTE:
+        assert not series, "these exporters leave out no series"
+    else:
+        assert series or str(query) in EMPTY
     if query.columns:
         assert {label for labels in series for label in labels} <= query.columns
     else:

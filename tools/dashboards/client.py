@@ -5,16 +5,19 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from nomad_exporter.verdicts.reasons import Question
+from tools.dashboards import minimal
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
 from tools.dashboards.links import row_link
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.panels.tiles import problem_tile, tile
+from tools.dashboards.panels.tiles import detail_tile, problem_tile, tile
 from tools.dashboards.queries import AGENT, OF_MONITORED, WHOLE_RANGE
 from tools.dashboards.shared import agents, clusters, needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP
+
+MINIMAL_CLIENTS = of_clients(minimal.MINIMAL_CLIENTS)
 
 
 def each_client(series: str, merge: str = "max") -> str:
@@ -59,24 +62,27 @@ NOW = Row(
             width=6,
         ),
         tile("Ready", "Clients that can do their work.", f"sum({READY})", needs=needs.CLIENT, width=6),
-        tile(
+        detail_tile(
             "Fewest known servers",
             "A client that knows one server is cut off if that server fails. A known server may be down.",
             f"min({each_client('nomad_agent_client_known_servers')})",
-            needs=needs.CLIENT,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.CLIENT_DETAILS,
             width=6,
         ),
-        tile(
+        detail_tile(
             "Restarts",
             "Detected restarts of clients in the selected time.",
             f"sum({of_clients(agents.RESTART_COUNT)})",
-            needs=needs.CLIENT,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.CLIENT_DETAILS,
             width=6,
         ),
         table(
             "Clients, the worst first",
             "State is what the exporter sees, and Node is what the servers see. If a heartbeat is older than its TTL, "
-            "the servers mark the node as down. Servers is the number of servers that the client knows.",
+            "the servers mark the node as down. Servers is the number of servers that the client knows. "
+            f"With {minimal.FLAG}, the columns Heartbeat and Servers have no values.",
             [
                 Value("State", of_clients(agents.AGENT_STATE), states=AGENT_STATES),
                 Label("Client", "agent", link=NODE_LINK),
@@ -118,13 +124,15 @@ OVER_TIME = Row(
             ),
             unit=units.PercentUnit,
             limit=1,
-            needs="a registered client that responds",
+            left_out=MINIMAL_CLIENTS,
+            needs=f"a registered client that responds, and an exporter without {minimal.FLAG}",
         ),
         ranking_graph(
             "Allocations",
             f"The {MAX_LINES} clients with the most allocations, including ended ones that are not yet removed.",
             highest_clients("nomad_agent_client_num_allocations"),
-            needs=needs.CLIENT,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.CLIENT_DETAILS,
         ),
     ],
 )
@@ -136,14 +144,16 @@ RUNTIME = Row(
             "Goroutines",
             f"The {MAX_LINES} clients with the most goroutines. They rise with the number of allocations.",
             highest_clients("nomad_agent_runtime_goroutines"),
-            needs=needs.CLIENT,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.CLIENT_DETAILS,
         ),
         ranking_graph(
             "Response time",
             f"Duration of the newest poll, for the {MAX_LINES} slowest clients.",
             highest_clients("nomad_exporter_poll_duration_seconds"),
             unit=units.Seconds,
-            needs=needs.CLIENT,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.CLIENT_DETAILS,
         ),
     ],
     is_closed=True,

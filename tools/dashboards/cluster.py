@@ -7,6 +7,7 @@ from grafana_foundation_sdk.models import units
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from tools.dashboards.board import LEADER_CHANGES, VERSION_CHANGES, Board, Row
 from tools.dashboards.links import row_link, tile_link
+from tools.dashboards.minimal import MINIMAL_CLIENTS
 from tools.dashboards.panels.frame import NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
@@ -117,7 +118,12 @@ HISTORY = Row(
                 agents.DASHBOARD_COLUMN,
             ],
             sort=["When"],
-            all_clear=AllClear("The exporter has seen no change since it started", f"nomad_agent_up == 1 {OF_REGION}"),
+            all_clear=AllClear(
+                "The exporter has seen no change since it started",
+                f"nomad_agent_up == 1 {OF_REGION}",
+                gaps=f"({MINIMAL_CLIENTS}) {OF_REGION}",
+            ),
+            needs=needs.ALL_AGENTS,
         ),
     ],
 )

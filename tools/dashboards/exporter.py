@@ -5,12 +5,13 @@ from __future__ import annotations
 from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import Board, Row
+from tools.dashboards.minimal import MINIMAL_CLIENTS
 from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import name_tile, tile
 from tools.dashboards.queries import AGENT, OF_EXPORTERS
-from tools.dashboards.shared import agents
+from tools.dashboards.shared import agents, needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.states import YES_NO, Color
 
@@ -45,7 +46,7 @@ NOW = Row(
             "Agents with errors",
             "Agents of which the newest poll of any source failed, for any exporter.",
             f"sum(\n  group by ({AGENT}) (nomad_exporter_poll_failing)\n"
-            f"  or group by ({AGENT}) (nomad_agent_up) * 0\n)",
+            f"  or group by ({AGENT}) (nomad_agent_live) * 0\n)",
             steps=NONE_IS_GOOD,
         ),
         tile(
@@ -90,7 +91,7 @@ POLLS = Row(
                 agents.DASHBOARD_COLUMN,
             ],
             sort=["Dashboard", "Last success"],
-            all_clear=AllClear("No poll is failing", "nomad_agent_up"),
+            all_clear=AllClear("No poll is failing", "nomad_agent_live"),
         ),
         graph(
             "Failing polls by reason",
@@ -111,6 +112,8 @@ POLLS = Row(
             },
             unit=units.OpsPerSecond,
             is_coarse=True,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.ALL_AGENTS,
         ),
         graph(
             "Slowest poll",
@@ -118,6 +121,8 @@ POLLS = Row(
             {"{{source}}": "max by (source) (max_over_time(nomad_exporter_poll_duration_seconds[$__rate_interval]))"},
             is_coarse=True,
             unit=units.Seconds,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.ALL_AGENTS,
         ),
         graph(
             "Lateness of polls",
@@ -125,6 +130,8 @@ POLLS = Row(
             each("max_over_time(nomad_exporter_poll_lateness_seconds[$__rate_interval])"),
             is_coarse=True,
             unit=units.Seconds,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.ALL_AGENTS,
         ),
         graph(
             "Values left out",
@@ -134,6 +141,8 @@ POLLS = Row(
                 "omitted": f"sum(max by ({AGENT}, source, kind) (nomad_exporter_poll_omitted_values))",
             },
             is_coarse=True,
+            left_out=MINIMAL_CLIENTS,
+            needs=needs.ALL_AGENTS,
         ),
     ],
 )

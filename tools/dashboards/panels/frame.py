@@ -44,6 +44,9 @@ NO_DATA = State("No data", Color.UNKNOWN)
 PARTLY_UNKNOWN = State("Partly unknown", Color.UNKNOWN)
 """What a panel shows if it has found no problem, but a part of the selection has no data."""
 
+NOT_EXPORTED = State("Not exported", Color.UNKNOWN)
+"""What a tile shows if a setting of the exporter leaves out series that the tile needs."""
+
 NEEDS_EXPORTER = "an exporter that Prometheus scrapes"
 
 EXACT = "locale"
@@ -61,12 +64,16 @@ def framed(panel: P, title: str, description: str, needs: str, width: int, heigh
     return panel.span(width).height(height)
 
 
+def by_name(queries: Queries) -> Mapping[str, str]:
+    """Return the queries by the name of their series. A single query has an empty name."""
+    return {"": queries} if isinstance(queries, str) else queries
+
+
 def targets(queries: Queries) -> list[prometheus.Dataquery]:
     """Return the queries as Grafana stores them."""
-    named = {"": queries} if isinstance(queries, str) else queries
     return [
         prometheus.Dataquery().expr(expr).ref_id(letter).legend_format(name)
-        for letter, (name, expr) in lettered(named.items())
+        for letter, (name, expr) in lettered(by_name(queries).items())
     ]
 
 

@@ -11,8 +11,10 @@ from grafana_foundation_sdk.builders.timeseries import Panel as TimeSeries
 from grafana_foundation_sdk.models import common, units
 from grafana_foundation_sdk.models.dashboard import DynamicConfigValue, FieldColorModeId
 
+from tools.dashboards.minimal import NOTE
 from tools.dashboards.panels import frame
 from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, Queries
+from tools.dashboards.queries import AGENT
 from tools.dashboards.states import Color, States
 
 MAX_LINES = 10
@@ -27,6 +29,14 @@ COARSE_POINTS = 100
 _SHORTEST_AXIS = {EXACT: 4, units.Seconds: 0.1, units.PercentUnit: 1, units.OpsPerSecond: 1, units.BytesIEC: 2**20}
 """The value that an axis reaches at least, by its unit. Grafana would give a line of zeros an axis up to 100."""
 
+_ONLY_IN_LEGEND = {
+    "custom.hideFrom": {"legend": False, "tooltip": True, "viz": True},
+    "custom.axisPlacement": "hidden",
+    "color": {"mode": "fixed", "fixedColor": Color.UNKNOWN},
+    "unit": EXACT,
+}
+"""The options of a count that has no line."""
+
 
 def graph(
     title: str,
@@ -38,14 +48,17 @@ def graph(
     colors: Mapping[str, Color] | None = None,
     is_from_zero: bool = True,
     is_coarse: bool = False,
+    left_out: str = "",
     needs: str = NEEDS_EXPORTER,
     width: int = 12,
 ) -> TimeSeries:
     """Return a graph of values over time, with a dashed line at ``limit``.
 
     Series with ``colors`` by their name are parts of a whole, and are stacked. A graph that ``is_coarse`` has
-    ``COARSE_POINTS``.
+    ``COARSE_POINTS``. While the query ``left_out`` returns clients, the legend has the ``NOTE``.
     """
+    if left_out:
+        queries = {**frame.by_name(queries), NOTE: f"count(group by ({AGENT}) ({left_out}))"}
     panel = (
         TimeSeries()
         .targets([query.range() for query in frame.targets(queries)])
@@ -71,6 +84,8 @@ def graph(
         panel.override_by_name(next(iter(colors)), [DynamicConfigValue("custom.lineWidth", 2)])
         for name, color in colors.items():
             panel.override_by_name(name, [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": color})])
+    if left_out:
+        panel.override_by_name(NOTE, [DynamicConfigValue(name, value) for name, value in _ONLY_IN_LEGEND.items()])
     return frame.framed(panel, title, description, needs, width, 8)
 
 
@@ -81,6 +96,7 @@ def ranking_graph(
     *,
     unit: str = EXACT,
     limit: float | None = None,
+    left_out: str = "",
     needs: str = NEEDS_EXPORTER,
 ) -> TimeSeries:
     """Return a graph for the lines that ``highest`` picks, with a legend that begins with the highest line."""
@@ -92,7 +108,17 @@ def ranking_graph(
         .sort_by("Max")
         .sort_desc(sort_desc=True)
     )
-    panel = graph(title, description, queries, unit=unit, limit=limit, is_coarse=True, needs=needs, width=FULL_WIDTH)
+    panel = graph(
+        title,
+        description,
+        queries,
+        unit=unit,
+        limit=limit,
+        is_coarse=True,
+        left_out=left_out,
+        needs=needs,
+        width=FULL_WIDTH,
+    )
     return panel.legend(legend).height(9)
 
 

@@ -15,6 +15,7 @@ from tools.dashboards.panels.frame import (
     NEEDS_EXPORTER,
     NO_DATA,
     NONE_IS_GOOD,
+    NOT_EXPORTED,
     PARTLY_UNKNOWN,
     Queries,
     Steps,
@@ -73,6 +74,15 @@ def problem_tile(
     description += f' "{PARTLY_UNKNOWN.text}" means that none was found, but a part of the selection has no data.'
     panel = tile(title, description, expr, steps=steps, link=link, needs=needs, width=width)
     return _showing(panel, {"-1": PARTLY_UNKNOWN})
+
+
+def detail_tile(title: str, description: str, expr: str, *, left_out: str, needs: str, width: int = 4) -> Stat:
+    """Return a tile with a number that is not negative, and that is right only if no series of ``expr`` is left out.
+
+    While the query ``left_out`` returns a series, the tile shows ``NOT_EXPORTED`` instead.
+    """
+    panel = tile(title, description, f"-group({left_out})\nor {expr}", needs=needs, width=width)
+    return _showing(panel, {"-1": NOT_EXPORTED})
 
 
 def name_tile(title: str, description: str, expr: str, label: str, *, needs: str = NEEDS_EXPORTER) -> Stat:

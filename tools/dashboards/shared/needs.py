@@ -1,7 +1,11 @@
 """What panels need in order to have data. Each text ends the sentence "This panel needs" in a description."""
 
+from tools.dashboards.minimal import FLAG
+
 SERVER = "a monitored server that responds"
 CLIENT = "a monitored client that responds"
+CLIENT_DETAILS = f"{CLIENT}, and an exporter without {FLAG}"
+ALL_AGENTS = f"an exporter that Prometheus scrapes. With {FLAG}, it leaves out the clients"
 VOTERS = "a server that has reported its Raft configuration"
 NODES = "a leader, and the permission to list nodes (docs/nodes.md)"
 JOBS = "a leader, and an exporter that reads jobs (docs/jobs.md)"
