@@ -81,6 +81,11 @@ def metrics() -> str:
     return format_sections([*sections, ("Exporter", own)])
 
 
+def essential_metrics() -> str:
+    """Return a list of the families that clients and nodes keep with ``--web.minimal-client-metrics``."""
+    return "".join(f"- `{family.name}`\n" for family in FAMILIES if family.is_essential)
+
+
 _NEVER_CONFIRMED = (Kind.TOKEN_EXCESS, Kind.JOB_DEPLOYING, *NOT_MONITORED)
 
 

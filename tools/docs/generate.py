@@ -19,6 +19,7 @@ import yaml
 
 from tools.docs.alerts import alerts
 from tools.docs.exporter import (
+    essential_metrics,
     failure_reasons,
     job_causes,
     job_states,
@@ -65,7 +66,7 @@ def documented_values() -> Iterator[tuple[str, Any, str]]:
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
     "performance.md": {"limits": limits},
-    "metrics.md": {"metrics": metrics},
+    "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
     "problems.md": {"kinds": problem_kinds},
     "jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {"failure reasons": failure_reasons, "verdict reasons": verdict_reasons},
