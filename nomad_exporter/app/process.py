@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import logging
 import os
 from collections.abc import Iterable, Sequence
@@ -10,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from nomad_exporter import __version__
 from nomad_exporter.app.allocator import release_large_blocks
 from nomad_exporter.app.exporter import SYSTEMD_CHORE, Exporter, LoadConfig
+from nomad_exporter.app.interpreter import GC_CHECK_SECONDS, FullCollections, tune
 from nomad_exporter.app.listeners import format_address, open_listeners
 from nomad_exporter.app.open_files import raise_file_limit, share_files
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit
@@ -22,20 +22,12 @@ from nomad_exporter.server.guard import WebConfig
 from nomad_exporter.server.systemd import alive_interval, notifier
 from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
 
-GC_THRESHOLDS = (700, 1, 1000)
-"""Make the garbage collector check new objects often, and all objects seldom. Each collection stops all threads.
-
-The collector starts when the number of objects has grown, but polls only replace objects. With the default thresholds,
-new objects would pile up, and cause pauses of 50 ms with 5,000 agents. A full collection takes 0.4 s and finds next to
-nothing, because polls leave no cycles of references.
-"""
-
 _log = logs.get_logger(__name__)
 
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
-    gc.set_threshold(*GC_THRESHOLDS)
+    tune()
     release_large_blocks()
     log = logs.set_up(config.log_level, config.log_format)
     web = CurrentWebConfig(
@@ -63,6 +55,8 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
             exporter.add_chore("watch of the configuration", WATCH_SECONDS, reload_if_changed)
         if config.server.web_config_file:
             exporter.add_chore("watch of the web configuration", WEB_WATCH_SECONDS, web.refresh)
+        full_collections = FullCollections(is_starting=lambda: exporter.site.store.pending > 0)
+        exporter.add_chore("garbage collection", GC_CHECK_SECONDS, full_collections.check)
         alive_seconds = alive_interval(os.environ)
         if alive_seconds:
             # The report passes through the event loop, so it also proves that the exporter still responds.

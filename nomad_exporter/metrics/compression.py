@@ -18,6 +18,9 @@ LEVEL = 1
 MIN_SHARED_BYTES = 16 * 1024
 """A shorter ``SharedText`` is compressed together with its neighbours, which makes the result smaller."""
 
+BATCH_BYTES = 1024 * 1024
+"""How much of the other parts is joined before it is compressed. More would take memory, and hardly save any size."""
+
 _GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
 """The header of RFC 1952, without a file name and a time."""
 
@@ -89,12 +92,25 @@ def compress(parts: Iterable[Part]) -> bytes:
 
 
 def _join_unshared(parts: Iterable[Part]) -> Iterator[Part]:
-    """Yield the long shared texts as they are, and the parts between them as one text each."""
+    """Yield the long shared texts as they are, and the parts between them joined to longer texts."""
     for is_shared, neighbours in groupby(parts, _is_long_and_shared):
         if is_shared:
             yield from neighbours
         else:
-            yield join(neighbours)
+            yield from _join_in_batches(neighbours)
+
+
+def _join_in_batches(parts: Iterable[Part]) -> Iterator[bytes]:
+    batch = []
+    size = 0
+    for part in parts:
+        batch.append(part)
+        size += len(part)
+        if size >= BATCH_BYTES:
+            yield join(batch)
+            batch = []
+            size = 0
+    yield join(batch)
 
 
 def _is_long_and_shared(part: Part) -> bool:

@@ -50,14 +50,15 @@ def render_page(
     now: Instant,
     max_age: float,
     format: Format,
-) -> bytes:
+) -> Iterator[bytes]:
     """Render the series of all ``entries``, whose ``evaluations`` are in the same order, and of the ``clusters``.
 
     Leave out answers that are older than ``max_age`` seconds. The result does not include the trailer of the format.
+    It is made family by family, because the whole text can have a hundred megabytes.
     """
     rendered = [entry.rendered for entry in entries]
     agents = [AgentAtScrape(evaluation, now, max_age) for evaluation in evaluations]
-    return _join(_sections(rendered, agents, clusters, format))
+    return _texts(_sections(rendered, agents, clusters, format))
 
 
 def render_regions(listings: Iterable[RenderedListing], format: Format) -> list[Part]:
@@ -98,13 +99,16 @@ def render_problems(findings: Sequence[Finding], format: Format) -> bytes:
 
 def _join(sections: Iterable[_Section]) -> bytes:
     """Return the text of all sections that have samples."""
-    parts: list[bytes] = []
+    return b"".join(_texts(sections))
+
+
+def _texts(sections: Iterable[_Section]) -> Iterator[bytes]:
+    """Yield the header and the samples of each section that has samples."""
     for header, chunks in sections:
         samples = b"".join(chunks)
         if samples:
-            parts.append(header)
-            parts.append(samples)
-    return b"".join(parts)
+            yield header
+            yield samples
 
 
 def _sections(

@@ -252,9 +252,11 @@ class Agent:
     This field is not compared, so that an agent keeps its connections and its polls when its status changes.
     """
 
-    @property
-    def key(self) -> AgentKey:
-        return self.cluster, self.name
+    key: AgentKey = field(init=False, compare=False, repr=False)
+    """The cluster and the name. It is stored, because every pass over the fleet needs it."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "key", (self.cluster, self.name))
 
     @property
     def is_client(self) -> bool:

@@ -1,8 +1,8 @@
 """Worker threads, of which one computes at a time while any number wait for their agents.
 
-Python runs one thread at a time. If hundreds of threads are ready, each asks for the interpreter lock every 5 ms, and
-none makes progress. A shorter ``sys.setswitchinterval`` makes that worse. So a worker must hold the single *slot* to
-compute, and gives the slot up while it waits for the network. A second slot would only delay scrapes.
+Python runs one thread at a time. If hundreds of threads are ready, each asks for the interpreter lock again and again,
+and none makes progress. So a worker must hold the single *slot* to compute, and gives the slot up while it waits for
+the network. A second slot would only delay scrapes.
 """
 
 from __future__ import annotations

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
 from functools import lru_cache
+from itertools import chain
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
@@ -32,20 +33,20 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     entries = select_agents(site, request, now)
     evaluations = evaluate_agents(site, entries, now)
     max_age = site.thresholds.max_age
-    parts: list[Part]
+    parts: Iterable[Part]
     if request.query_params.get("agent"):
-        parts = [render_page(entries, evaluations, [], now, max_age, exposition_format)]
+        parts = render_page(entries, evaluations, [], now, max_age, exposition_format)
     else:
         clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         problems = find_problems(situation_of_fleet(site, evaluations, now))
-        parts = [
-            render_page(entries, evaluations, clusters, now, max_age, exposition_format),
+        other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
             render_problems(to_findings(problems, site.sightings, now), exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
-    parts.append(exposition_format.trailer)
+        parts = chain(render_page(entries, evaluations, clusters, now, max_age, exposition_format), other_parts)
+    parts = chain(parts, [exposition_format.trailer])
     headers = {"Vary": "Accept, Accept-Encoding"}
     if accepts_gzip(request.headers.get("accept-encoding", "")):
         body = compress(parts)
