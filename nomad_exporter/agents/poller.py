@@ -152,7 +152,7 @@ class Poller:
     on_return: Callable[[Agent], None] = _ignore
     """Called when an agent responds again, and may be another process than before."""
     on_membership_change: Callable[[Agent], None] = _ignore
-    """Called when a poll shows that the agent's cluster has other agents than before."""
+    """Called when a poll shows that the agent's cluster has other agents than before, or other servers that respond."""
     on_region_change: Callable[[RegionKey], None] = _ignore
     """Called for a region when a poll shows that a server has joined or left it."""
 
@@ -188,6 +188,8 @@ class Poller:
         if reading.source is HEALTH:
             if _has_returned(before, reading):
                 self.on_return(agent)
+            if agent.is_discovered and not agent.is_client and _has_silence_changed(before, self._snapshot(agent)):
+                self.on_membership_change(agent)
             return
         after = self._snapshot(agent)
         if reading.source is SELF:
@@ -241,6 +243,14 @@ def _joined_or_left(before: Snapshot, after: Snapshot) -> list[RegionKey]:
     if before.server_region == after.server_region:
         return []
     return [region for region in (before.server_region, after.server_region) if region]
+
+
+def _has_silence_changed(before: Snapshot, after: Snapshot) -> bool:
+    """Return whether a server has just missed its second poll in a row, or responds again after that.
+
+    Discovery must see this before gossip says "left", which it says both of a crash and of a planned removal.
+    """
+    return (before.consecutive_failures > 1) != (after.consecutive_failures > 1)
 
 
 def _has_membership_changed(before: Snapshot, after: Snapshot) -> bool:

@@ -27,9 +27,12 @@ def kept_servers(
         registration = server_registration(member)
         server = DiscoveredAgent(registration, member.name.removesuffix(f".{region}"), address)
         previous = before.get(server.key)
-        # A leaving server counts as alive even if it no longer responds. So it is dropped as soon as it has left.
-        if member.status == "leaving" or presence.is_answering(member.id, address):
+        if presence.is_answering(member.id, address):
             yield server
+        elif member.status == "leaving":
+            # A server that leaves on purpose may stop responding now. But force-leave gives a dead server this status,
+            # too. So the time before decides whether the server is dropped as soon as it has left.
+            yield server._replace(is_alive=previous is None or previous.is_alive)
         elif member.status != "left":
             is_alive = member.status != "failed" and address not in presence.unresponsive
             yield server._replace(is_alive=is_alive)

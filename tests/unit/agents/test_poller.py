@@ -45,7 +45,7 @@ class Harness:
         self.follow_ups: list[str] = []
         self.poller = Poller(
             store=self.store,
-            find_wire={AGENT: self.wire}.get,
+            find_wire={AGENT: self.wire, configured: self.wire}.get,
             tokens=Tokens(clock),
             clock=clock,
             seconds=SECONDS,
@@ -342,13 +342,13 @@ def test_failed_request_for_the_name_is_no_failed_poll(reply: Reply | Failure) -
 # Work that a poll makes urgent.
 
 
-def follow_ups_after(*situations: Replies) -> list[str]:
+def follow_ups_after(*situations: Replies, agent: Agent = AGENT) -> list[str]:
     """Return what the poller asks for while an agent gives one set of replies after the other."""
     replies: Replies = {}
-    harness = Harness(replies)
+    harness = Harness(replies, agent)
     for situation in situations:
         replies.update(situation)
-        poll_wanted(harness.poller, AGENT)
+        poll_wanted(harness.poller, agent)
     return harness.follow_ups
 
 
@@ -367,6 +367,14 @@ def test_other_voters_or_other_gossip_start_discovery(path: str) -> None:
     changed = {path: recorded("2.0.5/one-left/s2-follower", path)}
 
     assert follow_ups_after(SERVER, changed, changed) == ["membership"]
+
+
+@pytest.mark.parametrize(("role", "rounds"), [(Role.SERVER, 2), (Role.CLIENT, 0)])
+def test_discovered_server_starts_discovery_when_it_dies_and_when_it_returns(role: Role, rounds: int) -> None:
+    agent = replace(AGENT, is_discovered=True, roles=frozenset({role}))
+    dead: Replies = dict.fromkeys(SERVER, REFUSED)
+
+    assert follow_ups_after(SERVER, dead, dead, dead, SERVER, agent=agent).count("membership") == rounds
 
 
 def harness_with_token(agent: Replies, *, has_acls: bool = True) -> tuple[Harness, Replies]:

@@ -48,7 +48,7 @@ def after(*steps, has_leader=True, voters=()):
 
 
 C1, DOWN, TWIN = node("c", 1), node("c", 1, "down"), node("c", 2)
-S1, FAILED, LEFT = (server("s", 1, status) for status in ("alive", "failed", "left"))
+S1, FAILED, LEAVING, LEFT = (server("s", 1, status) for status in ("alive", "failed", "leaving", "left"))
 
 STORIES = {
     "lost node is polled for its alert": ([[C1], LOST_SECONDS - 1, [DOWN]], {"c": 1}),
@@ -73,6 +73,8 @@ STORIES = {
     "false server displaces no server": ([[server("a", 1), S1]], {"a": 1, "s": 1}),
     "failed server stays": ([[FAILED], 2 * LOST_SECONDS, [FAILED]], {"s": 1}),
     "server that leaves goes at once": ([[S1], [LEFT]], {}),
+    "server that was seen leaving goes at once": ([[S1], [LEAVING], [LEFT]], {}),
+    "dead server that is forced to leave stays": ([[FAILED], [LEAVING], [LEFT]], {"s": 1}),
     "removed server is polled for its alert": ([[FAILED], [LEFT], LOST_SECONDS - 1, [LEFT]], {"s": 1}),
     "removed server goes after that": ([[FAILED], [LEFT], LOST_SECONDS, [LEFT]], {}),
     "replaced server goes at once": ([[S1], [FAILED, server("t", 2)], [LEFT, server("t", 2)]], {"t": 2}),
