@@ -31,7 +31,8 @@ Prometheus. ``plain_http.py`` finds the agents that receive credentials unencryp
 
 A round fetches the list of nodes itself only if the store of regions has no recent list from a known server, as at the
 start. It requests ``/v1/node/ID`` for each node that is lost or has another port than the seed, and before Nomad 1.3
-for every node. Filters and allowed networks apply after the roster is built, so a reload applies them at once.
+for every node. Allowed networks apply after the roster is built, so a reload applies them at once. A new filter applies
+with the next round, even if that round fails.
 
 A node with the name of a server but another address is probably the same machine. It is left out until a poll has shown
 the server's node ID. ``check`` discovers before it polls, so it leaves such a node out, too.

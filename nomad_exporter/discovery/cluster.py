@@ -8,7 +8,7 @@ from itertools import takewhile
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent, Roster
-from nomad_exporter.discovery.inventory import Inventory
+from nomad_exporter.discovery.inventory import Clients, Inventory
 from nomad_exporter.discovery.seeds import SeedInfo
 from nomad_exporter.discovery.trust import Refusal, Seed
 from nomad_exporter.nodes.read.model import OWN_NAMES, NodeNames
@@ -29,6 +29,8 @@ class Region:
     """For each selected agent of the roster: the settings to poll it with, or the reason why it is not contacted."""
     node_names: NodeNames = OWN_NAMES
     """The names of the nodes in the metrics. ``fleet.py`` sets them, because they depend on the listed agents."""
+    has_outdated_selection: bool = False
+    """Whether a reload has changed which clients are wanted, and no round has tried to select them since."""
 
     @property
     def servers(self) -> list[DiscoveredAgent]:
@@ -157,8 +159,8 @@ def region_names(seeds: Iterable[Seed], infos: Iterable[SeedInfo]) -> list[str]:
 def with_seeds(before: Discovery | None, seeds: tuple[Seed, ...]) -> Discovery:
     """Return the discovery with other seeds, or a new discovery if ``before`` is None.
 
-    The rules of the seeds apply at once to the agents that were found before. A region is forgotten if all the seeds
-    that have answered for it were removed.
+    The rules of the seeds apply at once to the agents that were found before, except for a filter, which only the
+    servers can evaluate. A region is forgotten if all the seeds that have answered for it were removed.
     """
     if before is None:
         before = Discovery(seeds)
@@ -170,10 +172,33 @@ def with_seeds(before: Discovery | None, seeds: tuple[Seed, ...]) -> Discovery:
         is_for_other_region = seed.agent.region and seed.agent.region != info.region
         if not is_for_other_region:
             infos[info.address] = info._replace(seed=seed)
-    kept_regions = {info.region: before.regions[info.region] for info in infos.values()}
+    kept_regions = {}
+    for info in infos.values():
+        old_seed = before.seeds_of(info.region)[0].seed
+        kept_regions[info.region] = _with_selection(before.regions[info.region], old_seed, info.seed)
     regions = {name: kept_regions.get(name, Region()) for name in region_names(seeds, infos.values())}
     failed_seeds = {address: failure for address, failure in before.failed_seeds.items() if address in infos}
     return with_admissions(Discovery(seeds, infos, regions, failed_seeds, before.rebuilds), before)
+
+
+def _with_selection(region: Region, old: Seed, new: Seed) -> Region:
+    """Return a region whose seed has changed from ``old`` to ``new``, and may now select other clients."""
+    if new.servers_only:
+        servers = {server.key: server for server in region.servers}
+        inventory = replace(region.inventory, clients=Clients())
+        return replace(region, inventory=inventory, roster=servers, has_outdated_selection=False)
+    has_new_filter = bool(new.filter) and new.filter != old.filter
+    if has_new_filter or old.servers_only:
+        # The clients stay until the next round has ended, so that those which both filters select have no gap.
+        return replace(region, has_outdated_selection=True)
+    return region
+
+
+def without_selection(region: Region) -> Region:
+    """Return a region in which no client is selected, and whose clients count as not yet discovered."""
+    roster = {key: agent._replace(is_selected=agent.role is Role.SERVER) for key, agent in region.roster.items()}
+    clients = replace(region.inventory.clients, selected=frozenset(), cache_key=None)
+    return Region(replace(region.inventory, clients=clients), roster)
 
 
 def with_admissions(discovery: Discovery, before: Discovery) -> Discovery:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.discovery.client_search import read_clients
-from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions
+from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions, without_selection
 from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
 from nomad_exporter.discovery.inventory import Clients, Inventory
 from nomad_exporter.discovery.presence import Presence, find_presence
@@ -52,11 +52,14 @@ def refresh(before: Discovery, context: RoundContext) -> Discovery:
 
 
 def _still_valid_region(before: Discovery, name: str, answers: SeedAnswers) -> Region:
-    """Return what was known of a region, without the parts that the new answers of the seeds have made invalid."""
+    """Return what was known of a region, without the parts that a reload or the seeds' answers have made invalid."""
     if not answers.infos_of(name):
         # No seed leads to this region, or its seed now leads elsewhere. Without a seed, its agents have no settings.
         return Region()
     region = before.regions.get(name, Region())
+    if region.has_outdated_selection:
+        # If this round fails, a client that the new filter excludes must not go on receiving the token.
+        region = without_selection(region)
     if name in answers.rebuilt_regions:
         # The indexes of a new cluster start again, so they say nothing about the cached list of nodes.
         return replace(region, inventory=replace(region.inventory, clients=Clients()))

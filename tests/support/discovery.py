@@ -93,6 +93,11 @@ class Watcher:
         self.reader.regions.keep(self.store.regions())
         self.reader.regions.configure(subjects(CONFIG, [self.shown]))
 
+    def reload(self, *seeds):
+        """Replace the seeds; return this watcher."""
+        self.discovery = with_seeds(self.discovery, seeds)
+        return self
+
     def poll(self):
         poller = Poller(
             store=self.store,

@@ -11,6 +11,7 @@ from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.trust import Refusal, admit
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls, advertised_address
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import Reply
 from tests.support.clusters import server_setups
 from tests.support.discovery import Watcher, seed
 
@@ -126,6 +127,63 @@ def test_reload_applies_a_narrower_network_before_any_request():
     narrower = seed(credentials=TOKEN, allow=["127.0.1.0/30"])
 
     assert [agent.name for agent in with_seeds(Watcher().run().discovery, (narrower,)).agents] == ["s1", "s2", "s3"]
+
+
+def lose_leader(watcher):
+    for name in ("s2.global", "s3.global"):
+        watcher.cluster.kill(name)
+
+
+def lose_servers(watcher):
+    watcher.tamper = lambda *_: Reply(500, b"")
+
+
+def lose_nodes(watcher):
+    watcher.tamper = lambda path, reply: Reply(500, b"") if "filter" in path else reply
+
+
+OUTAGES = [lambda watcher: None, lose_leader, lose_servers, lose_nodes]
+
+
+@pytest.mark.parametrize("outage", OUTAGES)
+@pytest.mark.parametrize(
+    "rules", [{"servers_only": True}, {"filter": 'Name != "c1"'}, {"allow": ["127.0.1.0/30"]}], ids=str
+)
+def test_client_that_a_reload_excludes_is_not_contacted_whatever_fails(rules, outage):
+    watcher = Watcher().run()
+    outage(watcher)
+    watcher.run().reload(seed(**rules)).discover()
+    watcher.requests.clear()
+
+    assert watcher.run(2).names.startswith("s1 s2 s3")
+    assert "127.0.1.101" not in dict(watcher.requests)
+
+
+@pytest.mark.parametrize("outage", OUTAGES)
+def test_new_token_replaces_the_old_token_whatever_fails(outage):
+    watcher = Watcher(seed(credentials=Credentials(Secret("old")), allow=[OURS])).run()
+    outage(watcher)
+    watcher.run().reload(seed(credentials=TOKEN, allow=[OURS])).run()
+
+    assert [agent.credentials for agent in watcher.discovery.agents] == [TOKEN] * 5
+
+
+def test_client_that_a_new_filter_selects_is_polled_without_a_gap():
+    watcher = Watcher().run().reload(seed(filter='Name != "c1"'))
+    assert "c2" in [agent.name for agent in watcher.discovery.agents]
+
+    watcher.discover()
+    assert watcher.names == "s1 s2 s3 c2"
+
+
+@pytest.mark.parametrize("rules", [{}, {"servers_only": True}], ids=str)
+def test_clients_count_as_not_discovered_until_a_new_filter_is_applied(rules):
+    watcher = Watcher(seed(**rules)).run()
+    lose_nodes(watcher)
+    assert b"not_discovered" in watcher.reload(seed(filter='Name != "c1"')).run().get("/health/ready").body
+
+    watcher.tamper = lambda path, reply: reply
+    assert watcher.run().names == "s1 s2 s3 c2"
 
 
 def test_token_for_another_address_is_not_sent_to_the_agents_found_before():
