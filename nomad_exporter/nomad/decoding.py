@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+from hashlib import sha256
 from typing import TypeVar, cast
 
 import msgspec
@@ -20,6 +22,9 @@ OBJECT = Decoder(dict[str, msgspec.Raw])
 
 TEXT_LIMIT = 300
 """Maximum length of a text, in bytes of UTF-8. The longest host name with a port has 259 bytes."""
+
+NAME_PREFIX_LENGTH = 64
+"""How many characters are kept of a name that has more than ``TEXT_LIMIT`` characters."""
 
 INTEGER_LIMIT = 2**31
 """Maximum absolute value of an integer. Every count and version that Nomad reports is smaller."""
@@ -67,6 +72,20 @@ class LenientDecoder:
     def text(self, raw: msgspec.Raw, field: str) -> str:
         """Return ``raw`` decoded as a text, or an empty text if the value is missing, null or invalid."""
         return self.read(raw, TEXT, field) or ""
+
+    def name(self, raw: msgspec.Raw, field: str, suffix: str = "") -> str:
+        """Return ``raw`` decoded as a text, but shorten a long text, and record it as invalid.
+
+        Nomad accepts names of any length, and an agent without its name could not be monitored. A hash keeps shortened
+        names apart. If the name ends with ``suffix``, that suffix is kept and does not count.
+        """
+        name = self.read(raw, TEXT, field, limit=sys.maxsize) or ""
+        stem = name.removesuffix(suffix)
+        if len(stem) <= TEXT_LIMIT:
+            return name
+        self.mark_invalid(field)
+        digest = sha256(stem.encode()).hexdigest()
+        return f"{stem[:NAME_PREFIX_LENGTH]}-{digest[:8]}{name[len(stem) :]}"
 
 
 def _is_too_large(value: object, text_limit: int) -> bool:

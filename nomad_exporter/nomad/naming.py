@@ -59,7 +59,7 @@ def decode_name(reply: Reply) -> str:
     if reply.status != 200:
         return ""
     try:
-        return LenientDecoder().text(_BODY.decode(reply.body).name, "Name")
+        return LenientDecoder().name(_BODY.decode(reply.body).name, "Name")
     except ERRORS:
         return ""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from functools import lru_cache
 from typing import Annotated
 
@@ -10,7 +11,7 @@ from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable, truncate
 from nomad_exporter.nodes.read.node import NODE_STATUSES, Drain, Driver, Node
-from nomad_exporter.nomad.decoding import TEXT_LIMIT, LenientDecoder
+from nomad_exporter.nomad.decoding import BOOLEAN, ERRORS, OBJECT, TEXT_LIMIT, LenientDecoder
 
 DRIVERS_LIMIT = 32
 """Maximum number of detected task drivers of one node. Of more drivers, the unhealthy ones are kept first."""
@@ -20,7 +21,7 @@ _Text = Annotated[str, msgspec.Meta(max_length=TEXT_LIMIT)]
 
 class _Node(msgspec.Struct, rename="pascal"):
     id: _Text = msgspec.field(name="ID")
-    name: _Text
+    name: _Text = ""
     address: _Text = ""
     datacenter: _Text = ""
     node_pool: _Text = ""
@@ -36,6 +37,11 @@ class _Node(msgspec.Struct, rename="pascal"):
     drivers: msgspec.Raw = msgspec.Raw()
 
 
+class _Indexes(msgspec.Struct, rename="pascal"):
+    create_index: int = 0
+    modify_index: int = 0
+
+
 class _Drain(msgspec.Struct, rename="pascal"):
     status: _Text = ""
     updated_at: _Text = ""
@@ -48,22 +54,27 @@ class _Driver(msgspec.Struct, rename="pascal"):
 
 
 _NODE = Decoder(_Node)
+_INDEXES = Decoder(_Indexes)
 _DRAIN = Decoder(_Drain)
 _DRIVERS = Decoder(dict[_Text, _Driver | None])
 _ELIGIBILITIES = {"eligible": True, "ineligible": False}
 
 
 def decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
-    """Decode one node. Return None if it has no ID or no name, or if a plain value has the wrong type."""
-    # Other sources decode field by field. That takes four times as long, and there can be thousands of nodes.
-    fields = decoder.read(raw, _NODE, "[]")
-    if fields is None or not (fields.id and fields.name):
+    """Decode one node. Return None if it has no valid ID. A node without a valid name is named after its ID."""
+    try:
+        fields = _NODE.decode(raw)
+    except ERRORS:
+        # This takes four times as long, and there can be thousands of nodes. So only a node that needs it gets it.
+        fields = _decode_field_by_field(raw, decoder)
+    if not fields.id:
+        decoder.mark_invalid("[]")
         return None
     if fields.status not in ("", *NODE_STATUSES):
         decoder.mark_invalid("[].Status")
     return Node(
         printable(fields.id),
-        printable(fields.name),
+        printable(fields.name or fields.id),
         address=printable(fields.address),
         datacenter=printable(fields.datacenter),
         pool=printable(fields.node_pool),
@@ -78,6 +89,32 @@ def decode_node(raw: msgspec.Raw, decoder: LenientDecoder) -> Node | None:
         drivers=_decode_drivers(fields.drivers, decoder),
         create_index=fields.create_index,
         modify_index=fields.modify_index,
+    )
+
+
+def _decode_field_by_field(raw: msgspec.Raw, decoder: LenientDecoder) -> _Node:
+    """Return the valid fields of a node that has an invalid field. The ID is empty if there is no such node."""
+    try:
+        values = defaultdict(msgspec.Raw, OBJECT.decode(raw))
+    except ERRORS:
+        return _Node(id="")
+    indexes = decoder.read(raw, _INDEXES, "[].ModifyIndex") or _Indexes()
+    return _Node(
+        id=decoder.text(values["ID"], "[].ID"),
+        name=decoder.name(values["Name"], "[].Name"),
+        address=decoder.text(values["Address"], "[].Address"),
+        # These three are names, too. If they were left out, a node of another group could replace this node.
+        datacenter=decoder.name(values["Datacenter"], "[].Datacenter"),
+        node_pool=decoder.name(values["NodePool"], "[].NodePool"),
+        node_class=decoder.name(values["NodeClass"], "[].NodeClass"),
+        version=decoder.text(values["Version"], "[].Version"),
+        status=decoder.text(values["Status"], "[].Status"),
+        scheduling_eligibility=decoder.text(values["SchedulingEligibility"], "[].SchedulingEligibility"),
+        drain=decoder.read(values["Drain"], BOOLEAN, "[].Drain"),
+        create_index=indexes.create_index,
+        modify_index=indexes.modify_index,
+        last_drain=values["LastDrain"],
+        drivers=values["Drivers"],
     )
 
 

@@ -112,7 +112,7 @@ def decode(reply: Reply) -> AgentSelf:
         roles=roles,
         region=decoder.text(config.region, "config.Region"),
         datacenter=decoder.text(config.datacenter, "config.Datacenter"),
-        node_name=decoder.text(config.node_name, "config.NodeName"),
+        node_name=decoder.name(config.node_name, "config.NodeName"),
         pool=_decode_pool(client, roles, decoder),
         http_address=decoder.text(advertised.http, "config.AdvertiseAddrs.HTTP"),
         rpc_address=decoder.text(advertised.rpc, "config.AdvertiseAddrs.RPC"),

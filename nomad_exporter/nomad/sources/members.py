@@ -72,21 +72,22 @@ def decode(reply: Reply) -> Members:
 def decode_member(raw: msgspec.Raw, decoder: LenientDecoder, field: str) -> Member | None:
     """Decode one member. Return None if it has no name, as in the answer of a client to ``self``."""
     fields = decoder.read(raw, _MEMBER, field) or _Member()
-    name = decoder.text(fields.name, f"{field}.Name")
-    if not name:
-        return None
     tags = decoder.read(fields.tags, OBJECT, f"{field}.Tags") or {}
 
     def tag(key: str) -> str:
         return decoder.text(tags.get(key, msgspec.Raw()), f"{field}.Tags.{key}")
 
+    region = tag("region")
+    name = decoder.name(fields.name, f"{field}.Name", suffix=f".{region}")
+    if not name:
+        return None
     return Member(
         name=name,
         status=_decode_status(fields.status, decoder, f"{field}.Status"),
         id=tag("id"),
         # The tag "port" is the RPC port. The field "Port" is the port of gossip.
         address=_rpc_address(decoder.text(fields.addr, f"{field}.Addr"), tag("port")),
-        region=tag("region"),
+        region=region,
         datacenter=tag("dc"),
         build=tag("build"),
         raft_version=tag("raft_vsn"),

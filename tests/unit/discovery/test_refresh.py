@@ -137,6 +137,18 @@ def test_node_that_cannot_be_read_hides_no_other():
     assert watcher.run().names == "s1 s2 s3 b c1 c2"
 
 
+def test_agents_with_very_long_names_are_monitored():
+    first, second, third = server_setups(3)
+    watcher = Watcher(cluster=elected_cluster(first, second, replace(third, name="s" * 301)))
+    watcher.join("c" * 301, "127.0.1.101", id="long")
+    assert watcher.run(2).get("/health/ready").status_code == 200
+    _, _, server, client = watcher.agents
+
+    watcher.cluster.kill("s" * 301 + ".global")
+    watcher.cluster.kill("c" * 301)
+    assert {problem.name for problem in watcher.run(2).faults()} >= {server, client}
+
+
 def test_node_keeps_its_address_while_its_new_one_cannot_be_read():
     watcher = Watcher()
     watcher.join("c3", "127.0.1.103", http=1)

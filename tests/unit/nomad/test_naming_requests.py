@@ -59,13 +59,16 @@ def test_only_a_uuid_becomes_part_of_the_path(node_id: str) -> None:
         pytest.param(Reply(200, b'{"Name": ["worker-17"]}'), id="list"),
         pytest.param(Reply(200, b'{"Name": 17}'), id="number"),
         pytest.param(Reply(200, b'{"Name": "\xff"}'), id="not UTF-8"),
-        pytest.param(Reply(200, b'{"Name": "%b"}' % (b"x" * (TEXT_LIMIT + 1))), id="too long"),
         pytest.param(Reply(200, b"[" * 100_000), id="nested too deeply"),
         pytest.param(Reply(200, b"<html>"), id="another HTTP server"),
     ],
 )
 def test_reply_without_usable_name_is_no_name(reply: Reply) -> None:
     assert decode_name(reply) == ""
+
+
+def test_long_name_is_shortened() -> None:
+    assert decode_name(Reply(200, b'{"Name": "%b"}' % (b"x" * (TEXT_LIMIT + 1)))) == "x" * 64 + "-e4c11e4f"
 
 
 @given(st.binary())

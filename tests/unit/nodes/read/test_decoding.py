@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -42,6 +43,39 @@ def test_invalid_last_drain_proves_no_drain():
     node, invalid_fields = decode(LastDrain="complete")
 
     assert (node.is_down_without_drain, invalid_fields) == (True, ("[].LastDrain",))
+
+
+@pytest.mark.parametrize(
+    ("key", "attribute"),
+    [("Name", "name"), ("Datacenter", "datacenter"), ("NodePool", "pool"), ("NodeClass", "node_class")],
+)
+def test_long_names_are_shortened_and_stay_distinct(key, attribute):
+    node, invalid_fields = decode(**{key: "n" * 301})
+    other, _ = decode(**{key: "n" * 302})
+
+    assert (getattr(node, attribute), invalid_fields) == ("n" * 64 + "-22dbb7af", (f"[].{key}",))
+    assert node != other
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "lost"),
+    [
+        ("Name", 3, {"name": "1"}),
+        ("Address", "a" * 301, {"address": ""}),
+        ("Version", [], {"version": ""}),
+        ("Status", "s" * 301, {"status": ""}),
+        ("SchedulingEligibility", True, {"eligible": None}),
+        ("Drain", "no", {"draining": None}),
+        ("ModifyIndex", "7", {"modify_index": 0}),
+    ],
+    ids=lambda value: str(value)[:21],
+)
+def test_invalid_field_loses_only_itself(key, value, lost):
+    valid = {"Address": "10.0.0.1", "Datacenter": "dc1", "NodePool": "default", "NodeClass": "db", "Version": "2.0.5"}
+    valid |= {"Drain": False, "ModifyIndex": 2**40, "LastDrain": None, "Drivers": {"exec": HEALTHY}}
+    whole, _ = decode(**valid)
+
+    assert decode(**valid | {key: value}) == (replace(whole, **lost), (f"[].{key}",))
 
 
 def test_only_detected_drivers_count():

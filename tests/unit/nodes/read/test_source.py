@@ -146,8 +146,8 @@ def test_too_many_nodes_are_refused() -> None:
     assert failure == Failure(FailureReason.TOO_LARGE, "more than 40000 nodes")
 
 
-@pytest.mark.parametrize("invalid", [{}, 7, {"ID": "2"}, {"ID": "2", "Name": 3}, {"ID": "2", "Name": "x" * 301}])
-def test_invalid_node_loses_only_itself(invalid: Any) -> None:
+@pytest.mark.parametrize("invalid", [{}, 7, None, {"Name": "c2"}])
+def test_node_without_an_id_loses_only_itself(invalid: Any) -> None:
     answer = NODE_LIST.read(listing({"ID": "1", "Name": "c1"}, invalid))
 
     assert isinstance(answer, Nodes)

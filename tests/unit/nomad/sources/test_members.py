@@ -154,7 +154,6 @@ def test_invalid_field_loses_only_its_value(fields: dict[str, Any], invalid: str
         pytest.param({}, id="empty object"),
         pytest.param({**S1, "Name": ""}, id="empty name"),
         pytest.param({**S1, "Name": None}, id="null name"),
-        pytest.param({**S1, "Name": "x" * 10_000}, id="name of 10 kB"),
     ],
 )
 def test_member_without_name_is_skipped(member: Any) -> None:
@@ -162,6 +161,13 @@ def test_member_without_name_is_skipped(member: Any) -> None:
 
     assert [member.name for member in answer.members] == ["s1.global"]
     assert "Members[]" in answer.invalid_fields
+
+
+def test_long_name_is_shortened_and_keeps_its_region() -> None:
+    answer = decoded({**S1, "Name": "x" * 10_000 + ".global"})
+
+    assert [member.name for member in answer.members] == ["x" * 64 + "-e4ee97ec.global"]
+    assert answer.invalid_fields == ("Members[].Name",)
 
 
 def test_first_member_of_same_name_wins() -> None:
