@@ -21,7 +21,8 @@ requests, all under one deadline. ``refresh.py`` is the round itself, which take
 4. ``server_search.py`` finds the servers. Together with the clients, they form the ``Inventory`` of ``inventory.py``.
 5. ``roster.py`` builds the roster, whose entries are defined in ``discovered_agent.py``. ``retention.py`` decides which
    agents stay, and ``agent_names.py`` names them. ``presence.py`` says which agents still answer their polls.
-6. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.
+6. ``clones.py`` asks the former address of each node that has moved, to find machines that share a node ID.
+7. ``trust.py`` admits or refuses each address. No other module gives the credentials of a seed to a discovered address.
 
 After a round, ``fleet.py`` merges the discovered agents with the listed agents, which ``listed.py`` recognises.
 ``node_names.py`` gives each node in the metrics the name of its agent.

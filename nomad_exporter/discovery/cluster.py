@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.discovery.clones import FormerAddress
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent, Roster
 from nomad_exporter.discovery.inventory import Clients, Inventory
 from nomad_exporter.discovery.seeds import SeedInfo
@@ -29,6 +30,8 @@ class Region:
     """For each selected agent of the roster: the settings to poll it with, or the reason why it is not contacted."""
     node_names: NodeNames = OWN_NAMES
     """The names of the nodes in the metrics. ``fleet.py`` sets them, because they depend on the listed agents."""
+    former_addresses: tuple[FormerAddress, ...] = ()
+    """The addresses that nodes have left, and at which a clone runs or may run."""
     has_outdated_selection: bool = False
     """Whether a reload has changed which clients are wanted, and no round has tried to select them since."""
 
@@ -42,6 +45,12 @@ class Region:
     def server_ids(self) -> frozenset[str]:
         """The Raft IDs of the known servers, which are the identity of the region."""
         return frozenset(server.registration.id for server in self.servers if server.registration.id)
+
+    @property
+    def clones(self) -> list[FormerAddress]:
+        """The machines that the servers do not list, because another machine has their node ID. Sorted by name."""
+        clones = [former for former in self.former_addresses if former.has_clone]
+        return sorted(clones, key=lambda clone: (clone.name, clone.address.host_port))
 
     @property
     def may_lack_clients(self) -> bool:
@@ -186,7 +195,7 @@ def _with_selection(region: Region, old: Seed, new: Seed) -> Region:
     if new.servers_only:
         servers = {server.key: server for server in region.servers}
         inventory = replace(region.inventory, clients=Clients())
-        return replace(region, inventory=inventory, roster=servers, has_outdated_selection=False)
+        return Region(inventory, servers, region.last_success)
     has_new_filter = bool(new.filter) and new.filter != old.filter
     if has_new_filter or old.servers_only:
         # The clients stay until the next round has ended, so that those which both filters select have no gap.

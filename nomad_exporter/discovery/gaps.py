@@ -6,10 +6,12 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
-from nomad_exporter.discovery.cluster import Discovery
+from nomad_exporter.discovery.clones import FormerAddress
+from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict, in_brackets
@@ -17,6 +19,12 @@ from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
     "exporter before you have started the seed or corrected its address."
+)
+
+CLONE_REMEDY = (
+    "The machines were probably made from an image that contains Nomad's data_dir. Drain the node, and stop Nomad on "
+    "these machines. On all but one, delete the folder client in data_dir. Then start Nomad on all of them, make the "
+    "node eligible again, and remove data_dir from the image."
 )
 
 
@@ -58,9 +66,9 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
 
 
 def _find_refusal(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
-    """Return the verdict ``not_discovered`` if discovery refuses to contact the agents that the question needs."""
+    """Return the verdict ``not_discovered`` if the agents that the question needs are known, but are not polled."""
     if names:
-        return _find_refused_agent(question, discovery, names)
+        return _find_refused_agent(question, discovery, names) or _find_clone(question, discovery, names)
     return _find_refused_region(question, discovery)
 
 
@@ -83,6 +91,19 @@ def _find_refused_agent(question: Question, discovery: Discovery, names: Collect
             if name in names:
                 message = f"The agent {name} of {discovery.cluster} is refused."
                 return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(REFUSAL_REMEDIES[admission]))
+    return None
+
+
+def _find_clone(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:
+    """Return the verdict ``not_discovered`` if one of ``names`` has left the roster because it is now a clone."""
+    if question is Question.QUORUM:
+        return None  # This question also comes with the names of monitored agents, and no clone is a voter.
+    for region_name, region in discovery.regions.items():
+        for clone in region.clones:
+            name = discovery.agent_name(clone.name, region_name)
+            if name in names:
+                message = f"The agent {name} of {discovery.cluster} shares its node ID with another machine."
+                return Verdict(question, VerdictReason.NOT_DISCOVERED, message, Remedy(CLONE_REMEDY))
     return None
 
 
@@ -110,6 +131,20 @@ def find_refusals(discovery: Discovery) -> Iterator[Gap]:
         agents = [_describe_agent(agent) for agent, reason in refused_agents if reason is refusal]
         if agents:
             yield Gap(f"Refused in {discovery.cluster} ({refusal}): {format_list(agents)}.", Remedy(remedy))
+
+
+def find_shared_ids(region: Region) -> Gap | None:
+    """Return the gap of a region in which machines share a node ID, with the first of these machines; else None."""
+    pairs = [_describe_clone(clone, region) for clone in region.clones]
+    if not pairs:
+        return None
+    message = f"The servers list only one machine for each node ID, so discovery misses {format_list(pairs)}."
+    return Gap(message, Remedy(CLONE_REMEDY))
+
+
+def _describe_clone(clone: FormerAddress, region: Region) -> str:
+    registered = region.roster[Role.CLIENT, clone.node_id]
+    return f"{clone.name} at {clone.address} (same ID {clone.node_id} as {_describe_agent(registered)})"
 
 
 def _describe_agent(agent: DiscoveredAgent) -> str:

@@ -67,6 +67,10 @@ class Clients:
     cache_key: CacheKey | None = None
     """None if the list has not been read, or if the servers reported no index for it."""
 
+    def may_have_moved(self, before: Clients) -> bool:
+        """Return whether a node can have another address than ``before``, without comparing thousands of nodes."""
+        return self.nodes is not before.nodes or self.details != before.details
+
     def address(self, node: Node, seed: SeedInfo) -> Address | None:
         """Return the address of a node's HTTP API; None if it has no usable address, or if that is not known yet."""
         if node.id in self.needs_address_lookup:

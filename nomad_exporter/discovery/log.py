@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from nomad_exporter.base import logs
 from nomad_exporter.base.text import name_agents
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.gaps import NO_SEED_REMEDY
+from nomad_exporter.discovery.gaps import NO_SEED_REMEDY, find_shared_ids
 from nomad_exporter.discovery.plain_http import PLAIN_HTTP_REMEDY, agents_with_exposed_credentials
 from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import failure_remedy
@@ -35,7 +35,7 @@ def log_discoveries(before: Iterable[Discovery], after: Iterable[Discovery]) -> 
     old_by_cluster = {discovery.cluster: discovery for discovery in before}
     for new in after:
         old = old_by_cluster.get(new.cluster, Discovery(new.seeds))
-        for find_lines in (_failure_lines, _seed_lines, _agent_lines, _plain_http_lines, _refusal_lines):
+        for find_lines in (_failure_lines, _seed_lines, _agent_lines, _plain_http_lines, _refusal_lines, _clone_lines):
             for line in find_lines(old, new):
                 _log.log(line.level, line.message, nomad_cluster=new.cluster, **line.fields)
 
@@ -92,6 +92,16 @@ def _refusal_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
         if names:
             fields = {**name_agents(names), "reason": refusal, "remedy": remedy}
             yield _Line(logging.WARNING, "agents refused", fields)
+
+
+def _clone_lines(old: Discovery, new: Discovery) -> Iterator[_Line]:
+    """Yield a line for each region in which a node ID is newly found to be shared."""
+    known_ids = {clone.node_id for region in old.regions.values() for clone in region.clones}
+    for name, region in new.regions.items():
+        gap = find_shared_ids(region)
+        if gap and any(clone.node_id not in known_ids for clone in region.clones):
+            fields = {"nomad_region": name, "detail": gap.message, "remedy": gap.remedy.advice}
+            yield _Line(logging.WARNING, "machines share a node ID", fields)
 
 
 def _refused_names(discovery: Discovery) -> set[tuple[str, Refusal]]:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from nomad_exporter.discovery.client_search import read_clients
+from nomad_exporter.discovery.clones import check_former_addresses, find_moves
 from nomad_exporter.discovery.cluster import Discovery, Region, region_names, with_admissions, without_selection
 from nomad_exporter.discovery.identity import OTHER_CLUSTER, SeedAnswers, ask_seeds, known_servers
 from nomad_exporter.discovery.inventory import Clients, Inventory
@@ -79,7 +80,11 @@ def _next_region(before: Discovery, name: str, region: Region, answers: SeedAnsw
     if name in answers.conflicts:
         inventory = replace(inventory, failure=answers.conflicts[name])
     last_success = region.last_success if inventory.failure else now
-    return Region(inventory, roster, last_success)
+    former_addresses = region.former_addresses
+    if inventory.clients.may_have_moved(region.inventory.clients):
+        former_addresses = (*find_moves(region.roster, roster, presence, now), *former_addresses)
+    former_addresses = check_former_addresses(former_addresses, roster, first_seed, context)
+    return Region(inventory, roster, last_success, former_addresses=former_addresses)
 
 
 def _require_usable_seed(before: Discovery, name: str, region: Region, answers: SeedAnswers) -> None:

@@ -106,6 +106,7 @@ class Kind(Enum):
 
     DISCOVERY_FAILING = KindRow(_WARNING, "discovery may miss agents of {regions}")
     AGENTS_REFUSED = KindRow(_WARNING, "the exporter may not contact agents of {regions}")
+    NODE_ID_SHARED = KindRow(_WARNING, "machines of {regions} share a node ID")
     NODES_UNREAD = KindRow(_UNKNOWN, "the state of nodes{place} is unknown")
     JOBS_UNREAD = KindRow(_UNKNOWN, "the state of jobs{place} is unknown")
     JOBS_INCOMPLETE = KindRow(_WARNING, "jobs{place} are read only in part")

@@ -8,7 +8,7 @@ from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.discovery.cluster import Discovery
-from nomad_exporter.discovery.gaps import find_failures, find_refusals, find_undiscovered
+from nomad_exporter.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
 from nomad_exporter.reports.remedy import Remedy
@@ -41,6 +41,13 @@ def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:
     is_blind = any(region.has_only_refused_servers for region in discovery.regions.values())
     for gap in find_refusals(discovery):
         yield _problem(Kind.AGENTS_REFUSED, cluster, gap.message, gap.remedy, Severity.UNKNOWN if is_blind else None)
+
+    # One problem for the whole region stays the same when the machines take turns at registering.
+    for name, region in discovery.regions.items():
+        shared = find_shared_ids(region)
+        if shared:
+            key = RegionKey(cluster, name)
+            yield Problem(kind=Kind.NODE_ID_SHARED, region=key, message=shared.message, remedy=shared.remedy)
 
 
 def _problem(kind: Kind, cluster: str, message: str, remedy: Remedy, severity: Severity | None = None) -> Problem:
