@@ -72,7 +72,12 @@ LIMITS = (
         _PROTOCOL,
     ),
     Limit("different headers in a response from Nomad", str(exchange.MAX_HEADERS), _PROTOCOL),
-    Limit("bytes of a name, ID, address or other text", str(TEXT_LIMIT), _INVALID),
+    Limit(
+        "characters of the name of an agent, or of a node's datacenter, pool or class",
+        str(TEXT_LIMIT),
+        "the name is [shortened](discovery.md#names), and counted in `nomad_exporter_poll_invalid_fields`",
+    ),
+    Limit("bytes of an ID, an address or any other text", str(TEXT_LIMIT), _INVALID),
     Limit("characters of a health message", str(health.MESSAGE_LIMIT), "the message is truncated"),
     Limit(
         "servers in a Raft configuration",
