@@ -1,0 +1,316 @@
+"""The pace of polls in a large fleet. Twelve simulated clients get the intervals of a row of ``LONG_INTERVALS``."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.app.exporter import Exporter
+from nomad_exporter.conclusions import pace
+from nomad_exporter.config import intervals
+from nomad_exporter.config.intervals import LONG_INTERVALS, LongIntervals
+from nomad_exporter.server.http import Response
+from nomad_exporter.web import resting_clients
+from nomad_exporter.web.responder import responder
+from nomad_sim.model.cluster import Cluster
+from nomad_sim.setup import Setup
+from tests.simulation.configuration import load_file
+from tests.simulation.datacenter import Datacenter
+from tests.simulation.exporter import respond, simulated_runtime
+from tests.simulation.fleet.play import TIMING
+from tests.simulation.history import History
+from tests.simulation.loop import Loop
+from tests.simulation.machines import OWN_NETWORK, address_of, client_setup, introduced, server_setup
+from tests.simulation.transport import SimulatedTransport
+from tests.support.pages import get
+
+pytestmark = pytest.mark.no_cover  # Coverage does not follow greenlets.
+
+CLIENTS = [f"c{number}" for number in range(12)]
+SERVER = server_setup("s1", f"{OWN_NETWORK}.1", 1, False)
+HEALTH = "/v1/agent/health?stale"
+SELF = "/v1/agent/self"
+
+SLOW_HEARTBEATS = replace(TIMING, heartbeat_ttl=(400.0, 800.0))
+"""The heartbeats of 20,000 clients."""
+
+
+def intervals_of(clients: int) -> LongIntervals:
+    return [row for row in LONG_INTERVALS if clients > row.clients][-1]
+
+
+def client(name: str, number: int) -> Setup:
+    return introduced(client_setup(name, f"{OWN_NETWORK}.{100 + number}", False), [SERVER])
+
+
+class Fleet:
+    """A server, the ``CLIENTS``, and an exporter that has discovered them. ``poll`` are its settings."""
+
+    def __init__(self, folder: Path, poll: dict[str, str]) -> None:
+        setups = [SERVER, *(client(name, number) for number, name in enumerate(CLIENTS))]
+        self.cluster = Cluster(setups, SLOW_HEARTBEATS, 0, 0.0)
+        self.cluster.advance(60.0)
+        self.datacenter = Datacenter(History(), self.cluster)
+        self.loop = Loop(60.0, self.datacenter.advance)
+        self.requests: dict[tuple[str, str], list[float]] = defaultdict(list)
+        seed = {"address": f"http://{address_of(SERVER)}"}
+        file = folder / "nomad-exporter.yml"
+        file.write_text(json.dumps({"discover": [seed], "poll": {"jobs": False, **poll}}))
+        config = load_file(file)
+        runtime = simulated_runtime(self.loop, self.datacenter)
+        self.exporter = Exporter(config, lambda: config, runtime=runtime)
+        self.exporter.start()
+
+    def run(self, seconds: float) -> None:
+        self.loop.run_until(self.loop.now + seconds)
+
+    def run_to_poll(self, name: str) -> None:
+        """Let time pass until just after the next poll of a client, so that a whole rest follows."""
+        polls = len(self.requests[name, HEALTH])
+        while len(self.requests[name, HEALTH]) == polls:
+            self.run(0.5)
+        self.run(0.1)
+
+    def seconds_until(self, holds: Callable[[], object], step: float = 1.0) -> float:
+        began = self.loop.now
+        while not holds():
+            assert self.loop.now - began < 1000
+            self.run(step)
+        return self.loop.now - began
+
+    def gaps(self, name: str, path: str, seconds: float) -> set[int]:
+        """Let ``seconds`` pass, and return the times between the requests to an agent."""
+        self.requests.clear()
+        self.run(seconds)
+        return {round(later - earlier) for earlier, later in pairwise(self.requests[name, path])}
+
+    def text(self, target: str) -> str:
+        return respond(self.exporter, self.loop, target).body.decode()
+
+    def problems(self, name: str) -> list[tuple[str, str]]:
+        """Return the kind of each problem of an agent, and whether it is confirmed."""
+        pattern = rf'^nomad_problem_start.*kind="(\w+)".*confirmed="(\w+)".*agent="{name}"'
+        return re.findall(pattern, self.text("/metrics"), re.MULTILINE)
+
+    def probe(self, target: str) -> Response:
+        """Return the response to a probe. Simulated time passes while the probe waits."""
+
+        async def ask() -> Response:
+            answer = asyncio.ensure_future(responder(lambda: self.exporter.site, self.loop.clock)(get(target)))
+            await asyncio.sleep(0)
+            self.run(0.1)
+            return await answer
+
+        return asyncio.run(ask())
+
+
+Start = Callable[..., Fleet]
+
+
+@pytest.fixture
+def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
+    fleets = []
+    send = SimulatedTransport.get
+
+    def record_and_send(transport, path, *arguments, **options):
+        fleets[0].requests[transport.agent.name, path].append(fleets[0].loop.now)
+        return send(transport, path, *arguments, **options)
+
+    def start_fleet(size: int = 20_000, *, large_above: int = 11, seconds: float = 30, **poll: str) -> Fleet:
+        monkeypatch.setattr(intervals, "LONG_INTERVALS", [intervals_of(size)._replace(clients=large_above)])
+        fleets.append(Fleet(tmp_path, poll))
+        fleets[0].run(seconds)
+        return fleets[0]
+
+    monkeypatch.setattr(SimulatedTransport, "get", record_and_send)
+    yield start_fleet
+    fleets[0].loop.close()
+
+
+def test_healthy_client_is_polled_rarely_and_a_server_as_usual(start: Start) -> None:
+    fleet = start(5_000)
+
+    assert fleet.gaps("c0", HEALTH, 100) == {45}
+    assert fleet.gaps("c0", SELF, 360) == {180}
+    assert fleet.gaps("s1", HEALTH, 30) == {5}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"large_above": 12},
+        {"interval": "15s"},
+        {"health_interval": "5s"},
+        {"client_health_interval": "5s"},
+        {"max_age": "45s"},
+        {"max_requests_per_second": "1000"},
+    ],
+    ids=str,
+)
+def test_no_client_rests_in_a_small_fleet_or_at_a_pace_that_the_user_has_set(start: Start, options) -> None:
+    fleet = start(**options)
+
+    assert fleet.gaps("c0", HEALTH, 20) == {5}
+    assert fleet.gaps("c0", SELF, 35) == {15}
+
+
+def test_no_series_comes_or_goes_between_two_polls(start: Start) -> None:
+    fleet = start()
+    pages = set()
+    for _ in range(25):
+        lines = fleet.text("/metrics?agent=c0").splitlines()
+        pages.add(frozenset(line.rpartition(" ")[0] for line in lines))
+        assert 'nomad_agent_up{agent="c0",nomad_cluster="default"} 1' in lines
+        assert 'nomad_agent_ready{agent="c0",nomad_cluster="default"} 1' in lines
+        fleet.run(23)
+
+    assert len(pages) == 1
+
+
+def test_page_does_not_say_that_a_resting_client_is_ready_now(start: Start) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.run(60)
+
+    assert "The client was ready at its last poll." in fleet.text("/?agent=c0")
+
+
+@pytest.mark.parametrize(("size", "limit"), [(5_000, 60), (20_000, 130)])
+@pytest.mark.parametrize("fault", [Cluster.kill, Cluster.pause])
+def test_failed_client_is_a_problem_in_time_and_is_then_polled_as_usual(start: Start, fault, size, limit) -> None:
+    fleet = start(size)
+    fleet.run_to_poll("c0")
+    fault(fleet.cluster, "c0")
+
+    assert fleet.seconds_until(lambda: "does not respond" in fleet.text("/?agent=c0")) < limit
+    # A poll that hangs backs off for 10 and then 20 seconds, as in any fleet.
+    assert fleet.seconds_until(lambda: re.search(r"agent_live{.*} 0", fleet.text("/metrics?agent=c0"))) < 45
+
+
+def test_reboot_at_the_end_of_a_rest_is_not_confirmed_and_the_client_rests_again(start: Start) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.run(115)
+    fleet.cluster.kill("c0")
+    fleet.run(180)
+    assert fleet.problems("c0") == [("client_silent", "false")]
+
+    fleet.cluster.start("c0")
+
+    assert fleet.seconds_until(lambda: not fleet.problems("c0"), step=5) <= 30
+    fleet.run(120)
+    assert fleet.gaps("c0", HEALTH, 250) == {120}
+
+
+def test_dead_client_is_not_said_to_send_heartbeats_while_its_last_one_is_valid(start: Start) -> None:
+    fleet = start()
+    fleet.cluster.kill("c0")
+    kinds: set[str] = set()
+    while "node_lost" not in kinds:
+        fleet.run(30)
+        kinds.update(kind for kind, _ in fleet.problems("c0"))
+
+    assert kinds == {"client_silent", "node_lost"}
+
+
+def test_client_is_polled_when_the_servers_report_a_change(start: Start) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.requests.clear()
+    fleet.cluster.set_eligibility("c0", False)
+    fleet.run(16)
+
+    assert [len(fleet.requests["c0", path]) for path in (HEALTH, SELF)] == [1, 1]
+
+
+def test_client_is_not_ready_once_a_new_node_has_its_address(start: Start) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.cluster.kill("c0")
+    fleet.datacenter.retired.add("c0")
+    fleet.cluster.add(client("successor", 0))
+
+    assert fleet.seconds_until(lambda: not re.search(r'agent_ready{agent="c0".*} 1', fleet.text("/metrics"))) <= 20
+
+
+def test_many_changes_are_polled_in_turn(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pace, "CHANGES_PER_SECOND", 0.5)
+    fleet = start()
+    fleet.requests.clear()
+    for name in CLIENTS:
+        fleet.cluster.set_eligibility(name, False)
+    fleet.run(40)
+
+    last_polls = sorted(fleet.requests[name, SELF][-1] for name in CLIENTS)
+    assert last_polls[-1] - last_polls[0] > 15
+
+
+def test_mass_failure_stays_within_the_budget_and_every_client_stays_dead(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr(pace, "MAX_TROUBLED", 0.5)  # As if 6,000 clients failed.
+    fleet = start()
+    for name in CLIENTS:
+        fleet.cluster.kill(name)
+    fleet.run(380)
+    fleet.requests.clear()
+    fleet.run(240)
+    # Two regular polls, and one more if the servers have noticed the death meanwhile.
+    assert {len(fleet.requests[name, HEALTH]) for name in CLIENTS} <= {2, 3}
+    for _ in range(5):
+        assert re.search(r"agent_live{.*} 0", fleet.text("/metrics?agent=c0"))
+        fleet.run(25)
+
+
+@pytest.mark.parametrize("path", ["/health/ready", "/health/live", "/health"])
+def test_probe_gets_a_new_poll_and_the_usual_pace_for_a_while(start: Start, path: str) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.run(100)
+
+    response = fleet.probe(f"{path}?agent=c0")
+
+    assert (response.status_code, response.headers["Age"]) == (200, "0")
+    fleet.run(5)
+    assert fleet.gaps("c0", HEALTH, 100) == {5}
+    fleet.run(30)
+    assert fleet.gaps("c0", HEALTH, 250) == {120}
+
+
+def test_first_probe_does_not_call_a_client_ready_that_died_during_its_rest(start: Start) -> None:
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.cluster.kill("c0")
+    fleet.run(6)
+
+    response = fleet.probe("/health/ready?agent=c0")
+
+    assert (response.status_code, json.loads(response.body)["reason"]) == (503, "unresponsive")
+
+
+@pytest.mark.parametrize(("path", "status"), [("/health/ready", 503), ("/health/live", 200)])
+def test_probe_whose_poll_hangs_says_that_nothing_is_known_yet(start: Start, monkeypatch, path, status) -> None:
+    monkeypatch.setattr(resting_clients, "WAIT_SECONDS", 0.0)
+    fleet = start()
+    fleet.run_to_poll("c0")
+    fleet.cluster.pause("c0")
+    fleet.run(6)
+
+    response = fleet.probe(f"{path}?agent=c0")
+
+    assert (response.status_code, json.loads(response.body)["reason"]) == (status, "starting")
+
+
+def test_cluster_is_exported_before_all_clients_have_been_polled(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr("nomad_exporter.schedule.timetable.RAMP_PER_SECOND", 1)
+
+    fleet = start(seconds=10)
+
+    assert re.search(r"^nomad_cluster_has_leader{.*} 1", fleet.text("/metrics"), re.MULTILINE)
+    assert fleet.text("/-/ready").startswith("agents not polled yet")
