@@ -133,8 +133,11 @@ class Schedule:
             # The timetable lists a running poll again only when the run ends. Plan a beat for its next run now.
             # Otherwise the end of each run would have to wake the scheduler.
             self._started_polls_due = min((entry.due + entry.poll.interval for entry in entries), default=math.inf)
-        calls = [partial(self._run_and_record, entry) for entry in entries]
-        self._workers.submit(*calls)
+        # There can be hundreds of polls with a pace, and the polls of servers must not queue behind them.
+        urgent_calls = [partial(self._run_and_record, entry) for entry in entries if not entry.poll.pace]
+        other_calls = [partial(self._run_and_record, entry) for entry in entries if entry.poll.pace]
+        self._workers.submit(*urgent_calls)
+        self._workers.submit(*other_calls, can_wait=True)
 
         is_out_of_threads = self._workers.is_out_of_threads
         if is_out_of_threads and not self._was_out_of_threads:

@@ -28,7 +28,7 @@ _log = logs.get_logger(__name__)
 
 
 class Workers:
-    """Runs calls in threads, in the order in which they were submitted.
+    """Runs calls in threads, in the order in which they were submitted. Calls that can wait come after all others.
 
     An exception of a call is logged as an internal error, and does not affect the other calls.
 
@@ -44,16 +44,18 @@ class Workers:
         self._is_slot_free = True
         self._is_stopped = False
         self._new_calls: deque[Call] = deque()
+        self._calls_that_can_wait: deque[Call] = deque()
         self._resuming: deque[SimpleQueue[None]] = deque()  # Threads that have their response and need the slot again.
         self._without_slot: set[int] = set()  # The IDs of the threads that are inside ``waiting``.
         self._idle: list[_Inbox] = []
         self._threads: set[threading.Thread] = set()
 
-    def submit(self, *calls: Call) -> None:
+    def submit(self, *calls: Call, can_wait: bool = False) -> None:
         """Run each call in a thread. Do nothing after ``stop``."""
         with self._lock:
             if not self._is_stopped:
-                self._new_calls.extend(calls)
+                queue = self._calls_that_can_wait if can_wait else self._new_calls
+                queue.extend(calls)
                 self._pass_slot()
 
     @contextmanager
@@ -82,6 +84,7 @@ class Workers:
         with self._lock:
             self._is_stopped = True
             self._new_calls.clear()
+            self._calls_that_can_wait.clear()
             while self._idle:
                 self._end_idle_thread()
 
@@ -112,12 +115,13 @@ class Workers:
             self._is_slot_free = False
             self._resuming.popleft().put(None)
             return
-        if self._new_calls and not self._idle:
+        calls = self._new_calls or self._calls_that_can_wait
+        if calls and not self._idle:
             self._start_idle_thread()
-        if self._new_calls and self._idle:
+        if calls and self._idle:
             self._is_slot_free = False
             inbox = self._idle.pop()  # The thread that became idle last.
-            inbox.put(self._new_calls.popleft())
+            inbox.put(calls.popleft())
 
     def _start_idle_thread(self) -> None:
         """Add an idle thread, unless the operating system refuses it. The caller holds the lock."""
