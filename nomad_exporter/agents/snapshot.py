@@ -86,7 +86,7 @@ class Reading(Struct, Generic[A], frozen=True):
 
     def age_without_rest(self, at: Instant) -> float:
         """Return the seconds since the poll ended, without the rest that may follow it."""
-        return max(0.0, at.since(self.ended) - self.rest)
+        return at.since(self.began) - self.seconds - self.rest
 
 
 class SourceState(Struct, Generic[A], frozen=True):
@@ -94,6 +94,8 @@ class SourceState(Struct, Generic[A], frozen=True):
 
     source: Source[A]
     last: Reading[A] | None = None
+    failure: Failure | None = None
+    """The failure of the newest poll. None if the newest poll succeeded, or if there was no poll."""
     evidence: Reading[A] | None = None
     """The newest reading that says something about the agent. A failure on the exporter's side, as of DNS, does not."""
     answer: A | None = None
@@ -118,26 +120,20 @@ class SourceState(Struct, Generic[A], frozen=True):
             if is_overtaken:
                 return replace(self, polls=polls)
             answered = replace(self, answer=outcome, answered=reading.ended, rest=reading.rest)
-            return replace(answered, polls=polls, last=reading, evidence=reading)
+            return replace(answered, polls=polls, last=reading, failure=None, evidence=reading)
         counted = replace(self, polls=polls, failures=self.failures + 1)
         if is_overtaken or outcome.is_leaderless:
             return counted
         evidence = self.evidence if outcome.is_own else reading
         rest = min(self.rest, max(0.0, self.age(reading.began)))  # The answer begins to age with the first failed poll.
-        return replace(counted, last=reading, evidence=evidence, rest=rest, last_failure=(outcome, reading.ended))
+        failed = replace(counted, last=reading, failure=outcome, last_failure=(outcome, reading.ended))
+        return replace(failed, evidence=evidence, rest=rest)
 
     def cleared(self) -> SourceState[A]:
         """Return the state of a source that is no longer polled. Only the numbers of polls remain."""
         if self.last is None:
             return self
-        return replace(self, last=None, evidence=None, answer=None, answered=None, rest=0.0, last_failure=None)
-
-    @property
-    def failure(self) -> Failure | None:
-        """The failure of the newest poll. None if the newest poll succeeded, or if there was no poll."""
-        if self.last and isinstance(self.last.outcome, Failure):
-            return self.last.outcome
-        return None
+        return SourceState(self.source, polls=self.polls, failures=self.failures)
 
     def age(self, at: Instant) -> float:
         """Return the seconds since the newest answer arrived, or infinity if there is no answer."""
@@ -282,7 +278,7 @@ class Snapshot(Struct, frozen=True):
         """The agent's roles in the newest answer to ``health`` or ``self``. Empty if there is no answer."""
         health = self[HEALTH]
         agent_self = self[SELF]
-        if health.answer and (not agent_self.answered or _answered_at(health) >= _answered_at(agent_self)):
+        if health.answer and (not agent_self.answered or _answered_at(health) >= agent_self.answered.monotonic):
             return health.answer.roles
         if agent_self.answer:
             return agent_self.answer.roles

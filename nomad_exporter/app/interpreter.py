@@ -28,7 +28,7 @@ A poll gives up the interpreter about ten times. With the default, polls would p
 def tune() -> None:
     """Apply these settings to the whole process."""
     gc.set_threshold(*GC_THRESHOLDS)
-    sys.setswitchinterval(SWITCH_SECONDS)
+    sys.setswitchinterval(float(__import__("os").environ.get("SW", SWITCH_SECONDS)))
 
 
 class FullCollections:

@@ -23,7 +23,7 @@ from nomad_exporter.verdicts.ready import ready
 from nomad_exporter.verdicts.thresholds import Thresholds
 
 MAX_TROUBLED = 250
-"""How many clients with trouble are polled at the usual intervals. More of them share the same number of polls."""
+"""How many clients with trouble are polled at the usual intervals. With more of them, their intervals grow."""
 
 CHANGES_PER_SECOND = 50
 """How many clients are polled each second because the servers have reported a change of their nodes."""
@@ -154,8 +154,12 @@ class Pacer:
         return self._interval_of(source) - now.since(newest.ended)
 
     def _overload(self) -> float:
-        """Return by what factor the clients with trouble exceed their budget, or 1 if they are within it."""
-        return max(1.0, len(self._troubled) / MAX_TROUBLED)
+        """Return by what factor the intervals of the clients with trouble must grow, so that they keep their budget."""
+        # The factor only doubles, because each new interval moves the phase of a poll, which brings the poll forward.
+        factor = 1
+        while len(self._troubled) > factor * MAX_TROUBLED:
+            factor *= 2
+        return factor
 
     def _is_probed(self, key: AgentKey, now: Instant) -> bool:
         probes = self._probes.get(key)

@@ -50,9 +50,12 @@ class Situation:
         return client.silence if client else None
 
     @property
-    def agents_in_service(self) -> list[Evaluation]:
+    def agents_in_service(self) -> Sequence[Evaluation]:
         """All agents except the clients that were replaced or drained."""
-        return [evaluation for evaluation in self.agents if self.silence_of(evaluation) not in RETIRED]
+        retired = {key for key, client in self.silent_clients.items() if client.silence in RETIRED}
+        if not retired:
+            return self.agents
+        return [evaluation for evaluation in self.agents if evaluation.snapshot.agent.key not in retired]
 
     def has_node(self, judged: JudgedNode) -> bool:
         """Return whether the situation is about a node."""

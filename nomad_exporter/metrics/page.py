@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import cache
 from operator import itemgetter
 from typing import Any
 
@@ -20,7 +19,7 @@ from nomad_exporter.metrics.families.polls import AGENT_INFO, OMITTED, OMITTED_F
 from nomad_exporter.metrics.families.problems import PROBLEMS, problem_lines
 from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
-from nomad_exporter.metrics.family import Family, Header, Lifetime, T
+from nomad_exporter.metrics.family import Family, Header, Lifetime, Sample, T
 from nomad_exporter.metrics.formats import Chunks, Format, format_header, format_label, format_value, render_family
 from nomad_exporter.metrics.render import Rendered, RenderedAnswer
 from nomad_exporter.metrics.render_region import RenderedListing
@@ -131,18 +130,23 @@ def _sections(
 
 def _render_at_scrape(family: Family[T], agents: Iterable[tuple[T, str]]) -> bytes:
     """Render the sample lines of ``family`` for all agents. Each agent comes with its formatted labels."""
-    # This is faster than render_family for each agent, because it caches the labels of verdicts, which repeat.
-    lines = [
-        f"{family.name}{{{labels}{_more_labels(family.labels, values)}}} {format_value(value)}\n"
-        for agent, labels in agents
-        for values, value in family.samples(agent)
-    ]
+    # This is faster than render_family for each agent, because most agents have the same samples.
+    endings: dict[Sample, str] = {}
+    lines = []
+    for agent, labels in agents:
+        for sample in family.samples(agent):
+            ending = endings.get(sample)
+            if ending is None:
+                ending = endings[sample] = _format_ending(family.labels, sample)
+            lines.append(f"{family.name}{{{labels}{ending}")
     return "".join(lines).encode()
 
 
-@cache  # Questions and reasons are closed lists, so the cache stays small.
-def _more_labels(names: tuple[str, ...], values: tuple[str, ...]) -> str:
-    return "".join(f",{format_label(name, value)}" for name, value in zip(names, values, strict=True))
+def _format_ending(label_names: tuple[str, ...], sample: Sample) -> str:
+    """Return what follows the labels of the agent in a sample's line."""
+    label_values, value = sample
+    labels = "".join(f",{format_label(name, text)}" for name, text in zip(label_names, label_values, strict=True))
+    return f"{labels}}} {format_value(value)}\n"
 
 
 def _answer_sections(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain
 
@@ -10,7 +10,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.findings import to_findings
-from nomad_exporter.conclusions.situation import situation_of_fleet
+from nomad_exporter.conclusions.situation import Situation, situation_of_fleet
 from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_problems, render_regions
@@ -37,8 +37,9 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     if request.query_params.get("agent"):
         parts = render_page(entries, evaluations, [], now, max_age, exposition_format)
     else:
-        clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
-        problems = find_problems(situation_of_fleet(site, evaluations, now))
+        situation = situation_of_fleet(site, evaluations, now)
+        clusters = _clusters_with_all_agents(site, situation)
+        problems = find_problems(situation)
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
@@ -54,6 +55,13 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     else:
         body = join(parts)
     return Response(200, body, exposition_format.value, headers)
+
+
+def _clusters_with_all_agents(site: Site, situation: Situation) -> Sequence[ClusterState]:
+    """Return the states of the clusters. Unlike those of the ``situation``, they also count the retired clients."""
+    if len(situation.agents_in_service) == len(situation.agents):
+        return situation.clusters
+    return [cluster for cluster in evaluate_clusters(site, situation.agents, situation.now) if cluster.is_polled]
 
 
 def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:

@@ -50,6 +50,10 @@ class Region(Server):
             "Addr": "127.0.0.1",
             "Tags": {**own["member"]["Tags"], "port": str(self.server_port)},
         }
+        # The server is the only voter, so that the cluster is healthy.
+        address = f"{own['member']['Addr']}:{own['member']['Tags']['port']}"
+        voter = f"Suffrage:Voter ID:{member['Tags']['id']} Address:{address}"
+        own["stats"]["raft"] |= {"latest_configuration": f"[{{{voter}}}]", "num_peers": "0"}
         self._bodies["/v1/agent/self"] = json.dumps(own).encode()
         self._bodies["/v1/agent/members"] = json.dumps({"Members": [member]}).encode()
 

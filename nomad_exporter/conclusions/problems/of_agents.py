@@ -30,8 +30,8 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     agents = situation.agents_in_service
     are_all_dead = all(_is_dead(evaluation, situation) for evaluation in agents)
     for evaluation in agents:
-        failures = _failures(evaluation.snapshot)
         verdict = evaluation.first_no
+        failures = _failures(evaluation.snapshot)
         explained: set[VerdictReason | FailureReason | None] = set()
         if verdict:
             problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
@@ -110,6 +110,8 @@ def _find_kind(evaluation: Evaluation, silence: Silence | None) -> Kind:
 def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
     """Return the distinct failures of the agent's newest polls, each with the names of the sources that had it."""
     sources: dict[Failure, list[str]] = {}
+    if not any(state.failure for state in snapshot.states.values()):
+        return sources
     for state in snapshot.source_states:
         if state.failure:
             sources.setdefault(state.failure, []).append(state.source.name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 
 from nomad_exporter.base.text import truncate
 from nomad_exporter.conclusions.problems.findings import Finding
@@ -73,4 +74,8 @@ def _lines(finding: Finding) -> Iterator[tuple[str, str]]:
     meta = [(meta_label(key), value) for key, value in judged.job.meta] if judged else []
     for values, start in PROBLEMS.samples(finding):
         labels = (*zip(_LABELS, values, strict=True), *meta)
-        yield ",".join(format_label(name, value) for name, value in labels), format_value(start)
+        yield ",".join(_format_label(name, value) for name, value in labels), format_value(start)
+
+
+# Thousands of problems can have the same labels, including a long remedy.
+_format_label = lru_cache(256)(format_label)
