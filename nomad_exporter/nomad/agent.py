@@ -40,6 +40,13 @@ class RegionKey(NamedTuple):
         """The cluster and the region, as in ``prod/global``."""
         return f"{self.cluster}/{self.name}"
 
+    @property
+    def place(self) -> str:
+        """The full name for use in a sentence, or only the cluster if no server has named its region."""
+        if self.name == UNKNOWN_REGION:
+            return self.cluster
+        return self.full_name
+
 
 RECOVERY_ANSWERS = 20
 """How many answers in a row must have the same ID to prove that only one agent answers at an address.

@@ -14,7 +14,6 @@ from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
 from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from nomad_exporter.reports.remedy import Remedy
 
 MAX_JOBS = 20
@@ -96,8 +95,7 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
 
 
 def _title(problem: Problem, *, is_first: bool = True) -> str:
-    region = problem.region
-    place = region.cluster if region.name == UNKNOWN_REGION else region.full_name
+    place = problem.region.place
     template = problem.kind.value.template(is_plural=False, is_first=is_first)
     return template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
 

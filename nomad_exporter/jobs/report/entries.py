@@ -69,7 +69,7 @@ def gap_report(region: RegionKey, gap: JobsGap) -> Report:
         name=region.full_name,
         state=CheckState.UNKNOWN,
         reason=gap.reason,
-        message=_GAPS[gap.reason].format(region=region.full_name, cause=gap.cause),
+        message=_GAPS[gap.reason].format(region=region.place, cause=gap.cause),
         remedy=gap.remedy,
         labels=region_labels(region),
     )

@@ -74,7 +74,7 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
 
 def _jobs_lines(overview: Overview) -> Iterator[str]:
     for region, numbers in overview.jobs.items():
-        yield printable(f"Jobs of {region.full_name}: {numbers}")
+        yield printable(f"Jobs of {region.place}: {numbers}")
 
 
 def _problems_section(title: str, problems: ProblemList) -> list[str]:

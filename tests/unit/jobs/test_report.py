@@ -289,6 +289,10 @@ def test_region_without_a_name_may_or_may_not_be_the_selected_one(nameless: Regi
     assert outcome(nameless, region="west", job=job) == "UNKNOWN unread"
 
 
+def test_gap_leaves_out_a_region_without_a_name() -> None:
+    assert report([without_jobs("production/unknown")]).answer.message.startswith("The jobs of production ")
+
+
 def test_id_cannot_forge_a_line_or_performance_data() -> None:
     result = report([region_of(service("a|b=1\nOK", running=0))])
 

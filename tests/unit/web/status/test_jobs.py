@@ -11,7 +11,7 @@ from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
 from nomad_exporter.jobs.read.model import Ending, Outcome
-from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.web.status.job_counts import COUNTED_AS
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import (
@@ -127,6 +127,12 @@ def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
 @pytest.mark.parametrize("reason", GapReason)
 def test_gap_stands_in_place_of_the_counts(reason: GapReason) -> None:
     assert lines_of(gap(reason)) == [f"Jobs of default/global: {reason.replace('_', ' ')}"]
+
+
+def test_region_that_no_server_has_named_is_left_out() -> None:
+    nameless = gap(GapReason.NOT_MONITORED, RegionKey("production", UNKNOWN_REGION))
+
+    assert lines_of(nameless) == ["Jobs of production: not monitored"]
 
 
 def test_cluster_filter_selects_jobs_and_the_page_of_an_agent_has_none() -> None:
