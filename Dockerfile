@@ -17,6 +17,10 @@ RUN python3 -m venv /opt/nomad-exporter \
 
 # hadolint ignore=DL3006
 FROM ${BASE}
+# The official images have no bytecode of the standard library, and our user cannot write any. Without this step, Python
+# would compile the library again at every start and for every health check.
+RUN stdlib="$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')" \
+ && python3 -m compileall -q -x '/(site-packages|tests?)/' "$stdlib"
 # A label cannot be read from a file, so the release workflow passes the version and the commit.
 ARG VERSION=""
 ARG REVISION=""
