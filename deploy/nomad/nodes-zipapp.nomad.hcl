@@ -27,6 +27,9 @@ job "nomad-exporter" {
       interval = "1m"
     }
 
+    # Keep answering for a moment after the service has left the catalog, until its users have noticed.
+    shutdown_delay = "5s"
+
     service {
       name     = "nomad-exporter"
       provider = "nomad"
@@ -41,7 +44,7 @@ job "nomad-exporter" {
         # Restart an exporter that hangs. The check is about the exporter, so an unhealthy agent does not fail it.
         check_restart {
           limit = 6
-          grace = "1m"
+          grace = "3m" # On a busy client, the start can take more than a minute.
         }
       }
     }

@@ -11,7 +11,8 @@ import pytest
 from nomad_exporter.config.settings import FILE_VARIABLE, SETTINGS
 from tests.support.exporter import run
 
-DEPLOY = Path(__file__).parents[2] / "deploy"
+ROOT = Path(__file__).parents[2]
+DEPLOY = ROOT / "deploy"
 VARIABLES = {FILE_VARIABLE, *(variable for setting in SETTINGS.values() for variable in setting.variables)}
 
 
@@ -22,13 +23,31 @@ def test_variables_exist(path: Path) -> None:
     assert set(re.findall(r"\bNOMAD_EXPORTER_[A-Z_]+", path.read_text())) <= VARIABLES
 
 
-@pytest.mark.parametrize("path", sorted(DEPLOY.glob("nomad/*.nomad.hcl")), ids=lambda path: path.name)
+each_job = pytest.mark.parametrize("path", sorted(DEPLOY.glob("nomad/*.nomad.hcl")), ids=lambda path: path.name)
+
+
+@each_job
 def test_nomad_replaces_a_hanging_exporter(path: Path) -> None:
     job = " ".join(path.read_text().split())
     [(interval, limit)] = re.findall(r'"/-/healthy" interval = "(\d+)s"[^}]+check_restart { limit = (\d+)', job)
 
     assert int(interval) * int(limit) == 30
     assert ('restart { mode = "delay"' in job) == ('type = "system"' in job)
+
+
+@each_job
+def test_nomad_allows_a_slow_start_and_delays_the_stop(path: Path) -> None:
+    job = path.read_text()
+
+    assert 'grace = "3m"' in job
+    assert '\n    shutdown_delay = "5s"\n' in job, "the services are the group's, so the group needs the delay"
+
+
+def test_image_has_bytecode_of_the_standard_library() -> None:
+    last_stage = (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
+    as_root = last_stage.partition("\nUSER ")[0]
+
+    assert "python3 -m compileall" in as_root
 
 
 @pytest.mark.parametrize("job", ["servers", "servers-zipapp"])
