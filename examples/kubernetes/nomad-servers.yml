@@ -183,17 +183,20 @@ spec:
           #  timeoutSeconds: 5
           #  periodSeconds: 10
           #  failureThreshold: 60
+          #  # In place of the Pod's 90 s, which a Nomad that hangs would use up, because it ignores SIGTERM.
+          #  terminationGracePeriodSeconds: 10
           lifecycle:
             preStop:
               exec:
                 # Wait until the cluster can do without this server, for 60 s at most, also if nobody answers. This
                 # delays a stop; it does not forbid one, and it is no lock: two servers that ask at the same time may
-                # both go.
+                # both go. The first sleep gives the Service `nomad` time to stop sending requests to this Pod.
                 command:
                   - sh
                   - -c
                   - |
                     timeout 60 sh -c '
+                      sleep 5
                       url="http://127.0.0.1:9441/health/quorum?agent=$POD_NAME"
                       until timeout 2 wget -q -O /dev/null "$url"; do sleep 2; done
                     ' || true
@@ -223,6 +226,13 @@ spec:
           ports:
             - {name: exporter, containerPort: 9441}
           # About the exporter alone. A Nomad that is down must not take away the exporter that says so.
+          startupProbe:
+            httpGet: {path: /-/healthy, port: exporter}
+            timeoutSeconds: 5
+            # On a busy node, the start can take longer than the liveness probe would wait.
+            periodSeconds: 2
+            failureThreshold: 90
+            terminationGracePeriodSeconds: 2
           livenessProbe:
             httpGet: {path: /-/healthy, port: exporter}
             timeoutSeconds: 5
@@ -240,7 +250,7 @@ spec:
                     while socket.socket().connect_ex(("127.0.0.1", 4646)) == 0:
                         time.sleep(1)
           resources:
-            requests: {cpu: 10m, memory: 64Mi}
+            requests: {cpu: 50m, memory: 96Mi}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
           volumeMounts: # TLS
             - {name: exporter-tls, mountPath: /tls, readOnly: true} # TLS

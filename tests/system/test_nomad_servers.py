@@ -116,6 +116,17 @@ def test_hanging_exporter_is_replaced_soon() -> None:
     assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
 
 
+def test_hanging_server_does_not_use_up_the_grace_period_of_the_pod() -> None:
+    assert nomad(WITH_LIVENESS)["livenessProbe"]["terminationGracePeriodSeconds"] <= 10
+
+
+def test_start_of_the_exporter_may_take_three_minutes() -> None:
+    probe = sidecar(TLS)["startupProbe"]
+
+    assert probe["httpGet"] == sidecar(TLS)["livenessProbe"]["httpGet"]
+    assert budget(probe) >= 180
+
+
 def test_pod_is_ready_soon_and_unready_late() -> None:
     probe = nomad(TLS)["readinessProbe"]
 
@@ -287,6 +298,7 @@ def start_pre_stop(port: int, folder: Path, limit: int) -> subprocess.Popen[byte
     replaced = {
         "127.0.0.1:9441": f"127.0.0.1:{port}",
         "timeout 60": f"timeout {limit}",
+        "sleep 5": "sleep 0",
         "sleep 2": "sleep 0.1",
     }
     assert all(old in script for old in replaced)
