@@ -118,9 +118,9 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# An exporter that monitors 200 clients [uses about 55 MB and 0.07 cores](../../docs/performance.md).
+# In the image, an exporter with TLS uses about 80 MB. For more than 200 clients, [raise the requests](../../docs/performance.md).
 resources:
-  requests: {cpu: 10m, memory: 64Mi}
+  requests: {cpu: 100m, memory: 128Mi}
 
 # Security context of the container.
 # The defaults of this value and of `podSecurityContext` satisfy the Pod Security Standard `restricted`.

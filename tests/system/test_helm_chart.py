@@ -185,6 +185,7 @@ def test_pods_are_restricted() -> None:
 def test_probes_ask_about_the_exporter_and_not_about_its_agents() -> None:
     [container] = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"]
 
+    assert container["startupProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["livenessProbe"]["httpGet"]["path"] == "/-/healthy"
     assert container["readinessProbe"]["httpGet"]["path"] == "/-/ready"
 
@@ -193,6 +194,19 @@ def test_hanging_exporter_is_replaced_soon() -> None:
     probe = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"][0]["livenessProbe"]
 
     assert budget(probe) + probe["terminationGracePeriodSeconds"] <= 35
+
+
+def test_start_may_take_three_minutes() -> None:
+    probe = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"][0]["startupProbe"]
+
+    assert probe["periodSeconds"] <= 2
+    assert budget(probe) >= 180
+
+
+def test_exporter_answers_until_the_service_has_dropped_it() -> None:
+    [container] = render(FLEET)["Deployment"]["spec"]["template"]["spec"]["containers"]
+
+    assert container["lifecycle"]["preStop"] == {"exec": {"command": ["sleep", "5"]}}
 
 
 def test_pod_is_ready_soon_and_unready_late() -> None:

@@ -6,8 +6,10 @@ These tests do the same to a copy of the chart, so they need no cluster.
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
+from typing import Any
 
 import pytest
 import yaml
@@ -30,6 +32,9 @@ CHANGES = [
 ]
 """Arguments of ``--set``."""
 
+CHANGED_DEFAULTS = ("resources",)
+"""Values whose default has changed since a release. An upgrade with ``--reuse-values`` keeps the old default."""
+
 pytestmark = pytest.mark.parametrize("program", VERSIONS)
 
 
@@ -42,6 +47,11 @@ def upgraded_chart(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return chart
 
 
+def kept_defaults(chart: Path) -> dict[str, Any]:
+    released = yaml.safe_load((chart / "values.yaml").read_text())
+    return {name: released[name] for name in CHANGED_DEFAULTS}
+
+
 def render(program: str, chart: Path, *arguments: str) -> str:
     rendered = helm(program, "template", "nomad-exporter", chart, *arguments)
     assert rendered.returncode == 0, rendered.stderr
@@ -51,8 +61,9 @@ def render(program: str, chart: Path, *arguments: str) -> str:
 @pytest.mark.parametrize("change", CHANGES)
 def test_upgrade_renders_the_same_as_an_installation(program: str, change: str, upgraded_chart: Path) -> None:
     arguments = (AGENT, f"--set={change}")
+    kept = [f"--set-json={name}={json.dumps(value)}" for name, value in kept_defaults(upgraded_chart).items()]
 
-    assert render(program, upgraded_chart, *arguments) == render(program, CHART, *arguments)
+    assert render(program, upgraded_chart, *arguments) == render(program, CHART, *arguments, *kept)
 
 
 def test_every_new_value_gets_its_default(program: str, upgraded_chart: Path) -> None:
@@ -62,7 +73,7 @@ def test_every_new_value_gets_its_default(program: str, upgraded_chart: Path) ->
 
     [values] = manifests(render(program, upgraded_chart, "--show-only=templates/configmap.yaml"))
 
-    assert values == DEFAULTS, "repeat each new value in templates/_defaults.tpl"
+    assert values == DEFAULTS | kept_defaults(upgraded_chart), "repeat each new value in templates/_defaults.tpl"
 
 
 def test_default_that_the_user_removed_stays_removed(program: str, upgraded_chart: Path) -> None:
