@@ -124,7 +124,7 @@ def _read_nodes(ask: Ask, seed: SeedInfo, gossip: Iterable[Member], stored: Node
     needs_address_lookup = all_ids
     if can_filter:
         needs_address_lookup = _matching_ids(ask, _limit_to_name(_other_port_filter(seed), only_name))
-    return Clients(answer.listed, selected, needs_address_lookup)
+    return Clients(answer.listed, selected, needs_address_lookup, filter=user_filter)
 
 
 def _other_port_filter(seed: SeedInfo) -> str:

@@ -170,6 +170,7 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_cluster_state{state="*"}': ClusterStatus,
     'nomad_cluster_voters{health="*"}': VoterHealth,
     'nomad_exporter_discovery_agents{state="*"}': DISCOVERED_STATES,
+    'nomad_exporter_discovery_clients{selected="*"}': ("true", "false"),
     'nomad_exporter_discovery_refused_agents{reason="*"}': Refusal,
     'nomad_exporter_poll_failing{reason="*"}': FailureReason,
     'nomad_exporter_polls_total{source="*"}': [source.name for source in ALL_SOURCES],

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Callable, Sequence
 
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.text import truncate
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.targets import target_address
 from nomad_exporter.discovery.trust import Refusal
@@ -14,6 +16,9 @@ from nomad_exporter.nomad.models import Role
 
 DISCOVERED_STATES = ("polled", "filtered", "refused", "retired")
 """The values of the label ``state``."""
+
+MAX_FILTER_LENGTH = 200
+"""How many characters of a filter its label shows. A filter may list hundreds of names."""
 
 
 def _per_region(name: str, help: str, samples_of: Callable[[Region], Samples], *labels: str) -> Family[Discovery]:
@@ -60,6 +65,24 @@ def _agents_by_state(region: Region) -> Samples:
     return [((state,), numbers[state]) for state in DISCOVERED_STATES]
 
 
+def _clients_by_selection(region: Region) -> Samples:
+    clients = region.inventory.clients
+    if not clients.nodes:
+        return ()
+    # The roster keeps a dead client only if it is selected, so the rosters of two exporters would not add up.
+    running = [node.id for node in clients.nodes if node.status != DOWN]
+    selected = len(clients.selected.intersection(running))
+    label = _filter_label(clients.filter)
+    return [((label, "true"), selected), ((label, "false"), len(running) - selected)]
+
+
+def _filter_label(expression: str) -> str:
+    """Return a filter, or the beginning of a long filter with a checksum that tells it from similar filters."""
+    if len(expression) <= MAX_FILTER_LENGTH:
+        return expression
+    return f"{truncate(expression, MAX_FILTER_LENGTH)} {zlib.crc32(expression.encode()):08x}"
+
+
 def _answering_seeds(discovery: Discovery) -> Samples:
     has_asked_seeds = bool(discovery.seed_infos or discovery.failed_seeds)
     if not has_asked_seeds:
@@ -94,6 +117,13 @@ DISCOVERY: tuple[Family[Discovery], ...] = (
         ("nomad_cluster", "nomad_region"),
     ),
     _per_region("agents", "Discovered agents by what the exporter does with them.", _agents_by_state, "state"),
+    _per_region(
+        "clients",
+        "Clients whose nodes are not down, by whether the exporter's filter selects them.",
+        _clients_by_selection,
+        "filter",
+        "selected",
+    ),
     _per_region(
         "refused_agents",
         "Discovered agents that are never contacted, by reason.",

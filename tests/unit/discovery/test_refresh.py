@@ -18,6 +18,7 @@ from nomad_exporter.nomad.sources import Reply
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import bring_to_rest, calm_cluster, elected_cluster, pass_time, server_setups
 from tests.support.discovery import Watcher, seed
+from tests.support.scraping import parse_page
 
 EVERYONE = "s1 s2 s3 c1 c2"
 OLD = next(version for version in VERSIONS.values() if not version.pages)
@@ -172,6 +173,33 @@ def test_exporters_divide_the_clients_and_watch_all_servers(settings, names):
 
     assert watcher.names == names
     assert b'"basis": "direct"' in watcher.get("/health/quorum?agent=s1").body
+
+
+def counted_clients(watcher):
+    """Return the number of clients in the metrics, by the labels ``filter`` and ``selected``."""
+    samples = parse_page(watcher.get("/metrics").body.decode()).samples.get("nomad_exporter_discovery_clients", ())
+    return {(labels.get("filter", ""), labels["selected"]): value for labels, value in samples}
+
+
+def test_metrics_count_the_running_clients_that_the_filter_selects():
+    expression = "Name != `c1`"
+    watcher = Watcher(seed(filter=expression), cluster=calm_cluster(clients=4)).run()
+    watcher.cluster.kill("c2")
+
+    assert counted_clients(watcher.run(2)) == {(expression, "true"): 2, (expression, "false"): 1}
+
+
+@pytest.mark.parametrize("settings", [{"servers_only": True}, {"filter": "Name = c1"}])
+def test_exporter_that_has_read_no_clients_counts_none(settings):
+    assert counted_clients(Watcher(seed(**settings)).run()) == {}
+
+
+def test_long_filters_have_short_labels_that_differ():
+    watchers = [Watcher(seed(filter=f'Name != "{"x" * 3000}{end}"')).run() for end in "ab"]
+
+    labels = {label for watcher in watchers for label, _ in counted_clients(watcher)}
+
+    assert [len(label) < 256 for label in labels] == [True, True]
 
 
 @pytest.mark.parametrize(("cluster", "cause"), [({}, b"for the filter Name = c1"), ({"version": OLD}, b"Nomad 1.3")])
