@@ -357,10 +357,12 @@ groups:
   - name: nomad-jobs-monitoring
     rules:
       # No exporter reads the jobs, although the cluster works. Later than NomadPollFailing, which names a lasting reason.
+      # If the jobs were read by an exporter that is missing, NomadClientsNotPolled has already said so.
       - alert: NomadJobsUnread
         expr: |
           group by (job, nomad_cluster, nomad_region) (
             max_over_time(nomad_cluster_jobs_monitored[1d]) == 1
+              unless on (job, instance) (nomad:exporter_missed:info and on (job) ALERTS{alertname="NomadClientsNotPolled"})
             or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="jobs"}[3m])
           )

@@ -21,7 +21,8 @@
 #              Nomad renews a workload identity after half of its validity.
 #   0.9        NomadPollFailing: the share of the scrapes in 5 minutes. A large fleet always has some time-outs.
 #   20         NomadAllPollsFailing: seconds without an answer. Verdicts expire after 45 seconds (--poll.max-age).
-#   [1d]       NomadExporterDown: how long an exporter that has vanished is missed.
+#   [135s]     NomadClientsNotPolled: how long an exporter may be away if no other exporter has its filter.
+#   [1d]       NomadExporterDown, NomadClientsNotPolled: how long an exporter that has vanished is missed.
 #
 # When you change a rule:
 # - `agent` is unique only within one exporter and cluster. Join the series of one exporter on job, instance,
@@ -967,6 +968,77 @@ groups:
             `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadGossipEncryptionOff'
 
+  # Exporters that divide the clients by their filters. The rules follow the filters, because a restarted exporter may have
+  # a new address, and two exporters may have the same filter. These rules read no series of a client, so they are cheap.
+  - name: nomad-filters
+    interval: 15s
+    rules:
+      # The clients that each filter selects, for as long as an exporter with this filter is scraped.
+      - record: nomad:filter_clients:count
+        expr: |
+          max by (job, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[135s]))
+
+      # The same without new filters. While a rollout changes a filter, the old and the new one select the same clients.
+      - record: nomad:filter_clients:settled
+        expr: |
+          nomad:filter_clients:count
+          and on (job, nomad_cluster, nomad_region, filter) last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d] offset 4m)
+
+      # The clients that discovery knows. Right after a restart of Prometheus, some exporters have not been scraped yet.
+      # So there is no result unless there was also a scrape between one and two minutes ago.
+      - record: nomad:discovered_clients:count
+        expr: |
+          max by (job, nomad_cluster, nomad_region) (sum without (selected) (nomad_exporter_discovery_clients))
+          and on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_clients[1m] offset 1m)
+
+      # The clients that no filter selects, whether on purpose or not. If filters overlap, the number is too low.
+      - record: nomad:unselected_clients:count
+        expr: |
+          clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:count), 0)
+
+      # For each of several filters, the number of unselected clients above which the filter would be missed: those that
+      # are left out on purpose, plus half of its own. A filter that is only edited or split stays below this limit.
+      - record: nomad:unselected_clients:limit
+        expr: |
+          (nomad:filter_clients:settled > 0) / 2
+          + on (job, nomad_cluster, nomad_region) group_left () (
+            clamp_min(nomad:discovered_clients:count - sum without (filter) (nomad:filter_clients:settled), 0)
+            and count without (filter) (nomad:filter_clients:settled) > 1
+          )
+
+      # The exporters of the last day whose filter is missed. The lowest limit counts, because the last one may include
+      # the clients of another exporter that was lost a moment earlier.
+      - record: nomad:exporter_missed:info
+        expr: |
+          group by (job, instance, nomad_cluster, nomad_region, filter) (last_over_time(nomad_exporter_discovery_clients{selected="true"}[1d]))
+          and on (job, nomad_cluster, nomad_region, filter) (
+            min_over_time(nomad:unselected_clients:limit[1d])
+            < on (job, nomad_cluster, nomad_region) group_left () nomad:unselected_clients:count
+            unless nomad:filter_clients:count
+          )
+
+      # Only a warning, because the other exporters still watch the servers and all nodes.
+      - alert: NomadClientsNotPolled
+        expr: |
+          nomad:unselected_clients:count and on (job, nomad_cluster, nomad_region) nomad:exporter_missed:info
+        for: 0s
+        keep_firing_for: 3m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            An exporter of the scrape job {{ $labels.job }} is missing, and no other exporter polls {{ $value }}
+            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
+            {{- if not (printf "nomad_cluster_jobs{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query) }}
+            No exporter reads the Nomad jobs.{{ end }}
+          description: >-
+            {{ with printf "topk(5, group by (filter) (nomad:exporter_missed:info{job=%q, nomad_cluster=%q, nomad_region=%q}))" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Missing
+            filters:{{ range $i, $each := sortByLabel "filter" . }}{{ if $i }};{{ end }}
+            {{ or .Labels.filter "none" }}{{ end }}. {{ end }}The servers and all nodes are still monitored. Start the missing
+            exporter. First look: `systemctl status nomad-exporter` on its machine, or its Pod or allocation.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotPolled'
+
   - name: nomad-exporter
     rules:
       # How many agents of each exporter were reported as stalled in every scrape of the last 3 minutes.
@@ -999,10 +1071,12 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
 
       # The scrape job can have any name. A target is an exporter if it has had nomad_exporter_build_info.
+      # An exporter that NomadClientsNotPolled has reported is not reported again.
       - alert: NomadExporterDown
         expr: |
           max by (job, instance) (last_over_time(up[3m])) == 0
           and on (job, instance) last_over_time(nomad_exporter_build_info[1d])
+          unless on (job, instance) (nomad:exporter_missed:info and on (job) ALERTS{alertname="NomadClientsNotPolled"})
         for: 10m
         labels:
           severity: warning

@@ -74,6 +74,9 @@ SLOW_TO_FIRE = ("client-ineligible", "version-skew")
 UNDER_LOAD = {"NomadLeaderHangs", "NomadExporterStalled"}
 """Alerts that need more load than a test has: a full queue of a state machine, or an exporter without CPU time."""
 
+OF_SEVERAL_EXPORTERS = {"NomadClientsNotPolled"}
+"""Alerts that need more exporters than the demo has. tests/contract/test_divided_clients.py raises them."""
+
 NOT_SIMULATED = {
     "NomadAllocationsPending",
     "NomadAllocationsLost",
@@ -127,7 +130,7 @@ def test_every_alert_has_an_incident():
     raised = {alert for name in played for alert in INCIDENTS[name].alerts}
 
     assert played == {incident.name for incident in INCIDENTS.values() if incident.alerts}
-    assert raised | EXPORTER_ALERTS | UNDER_LOAD | NOT_SIMULATED | OTHER_JOB_ALERTS == {
+    assert raised | EXPORTER_ALERTS | OF_SEVERAL_EXPORTERS | UNDER_LOAD | NOT_SIMULATED | OTHER_JOB_ALERTS == {
         alert["alert"] for alert in load_alerts()
     }
 

@@ -442,6 +442,7 @@ def test_runbooks_can_be_served_anywhere(address, file) -> None:
 
 def test_every_alert_has_a_case() -> None:
     about_exporters = {
+        ("NomadClientsNotPolled", WARNING),
         ("NomadExporterDown", CRITICAL),
         ("NomadExporterDown", WARNING),
         ("NomadExporterStalled", WARNING),

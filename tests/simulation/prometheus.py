@@ -22,7 +22,6 @@ Timeline = Mapping[int, Sequence[Labels]]
 GetPage = Callable[[str], str | None]
 """Returns the exporter's page at a path, or None unless the exporter responds with the status 200."""
 
-_EXPORTER = {"job": "nomad", "instance": "exporter:9441"}
 _TARGET_LABELS = {"agent": "agent", "nomad_cluster": "cluster", "nomad_region": "region"}
 
 _RESULT = re.compile(r"time: (\w+),\s+exp: nil\s+got: (.*)")
@@ -38,18 +37,18 @@ class SimulatedPrometheus:
         self.series: defaultdict[str, dict[int, str]] = defaultdict(dict)
         self._rules = rules
         self._datacenter = datacenter
-        self._targets: list[dict] = []
+        self._targets: dict[str, list[dict]] = {}
         self._names = frozenset(re.findall(r"nomad_\w+", "\n".join(rules)))
         # A regular expression such as nomad_client_host_disk_(used|inodes)_percent selects several names.
         self._prefixes = tuple(re.findall(r'__name__=~"(\w+)', "\n".join(rules)))
 
-    def scrape(self, minute: int, get_page: GetPage) -> None:
-        """Scrape the exporter, and the telemetry of each target that its service discovery has last listed."""
-        self._store(minute, _EXPORTER, get_page("/metrics"))
+    def scrape(self, minute: int, get_page: GetPage, instance: str = "exporter:9441") -> None:
+        """Scrape an exporter, and the telemetry of each target that its service discovery has last listed."""
+        self._store(minute, {"job": "nomad", "instance": instance}, get_page("/metrics"))
         listed = get_page("/sd")
         if listed:
-            self._targets = json.loads(listed)
-        for group in self._targets:
+            self._targets[instance] = json.loads(listed)
+        for group in self._targets.get(instance, ()):
             [address] = group["targets"]
             labels = {name: group["labels"].get(f"__meta_nomad_{meta}", "") for name, meta in _TARGET_LABELS.items()}
             self._store(minute, {"job": "nomad-agents", "instance": address, **labels}, self._telemetry(address))
@@ -76,6 +75,8 @@ class SimulatedPrometheus:
         if isinstance(listeners, NoListener):
             return None
         [(api, agent)] = listeners
+        if not agent.is_running:
+            return None  # A frozen agent accepts the connection, but does not answer.
         return sim_requests.respond(api, agent.name, "GET /v1/metrics?format=prometheus").body.decode()
 
     def _store(self, minute: int, target: Labels, body: str | None) -> None:

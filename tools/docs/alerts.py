@@ -15,7 +15,7 @@ OFFSETS = {
 }
 """The alerts whose expression requires that the fault was already there this long ago, which adds to their ``for``."""
 
-WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s"}
+WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s", "NomadClientsNotPolled": "135s"}
 """The delays of the alerts that wait only inside their expression."""
 
 _CONFIRMATION = "[its confirmation](problems.md#when-a-problem-is-confirmed)"

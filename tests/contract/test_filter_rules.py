@@ -1,0 +1,120 @@
+"""NomadClientsNotPolled on a real promtool: which changes of exporters and filters are a loss, and which are none."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import pytest
+
+from tests.support.rule_tests import Firing, RuleTest, Segment, Series, alert_texts, begun, changed, ended
+
+pytestmark = pytest.mark.slow
+
+STEP = 0.25
+"""The minutes between scrapes."""
+
+CHANGE = 6.0
+"""The minute in which an exporter is lost or replaced."""
+
+END = 20
+CLIENTS = 100
+
+MISSED: Firing = {("NomadClientsNotPolled", "warning"): 1}
+NEVER: Mapping[float, Firing] = {minute: {} for minute in range(1, END)}
+
+
+def exporter(instance: str, expression: str, selected: int) -> Series:
+    """Return the series of an exporter whose filter selects some of the ``CLIENTS``."""
+    target = f'job="nomad",instance="{instance}"'
+    labels = f'{target},nomad_cluster="prod",nomad_region="global",filter="{expression}"'
+    return {
+        f"up{{{target}}}": [(1, END)],
+        f"nomad_exporter_build_info{{{target}}}": [(1, END)],
+        f'nomad_exporter_discovery_clients{{{labels},selected="true"}}': [(selected, END)],
+        f'nomad_exporter_discovery_clients{{{labels},selected="false"}}': [(CLIENTS - selected, END)],
+    }
+
+
+def removed(series: Series) -> Series:
+    return ended(series, CHANGE)
+
+
+def added(series: Series) -> Series:
+    """Return the series of an exporter that starts a minute before its predecessor ends, as in a rollout."""
+    return begun(series, CHANGE - 1)
+
+
+def down(series: Series) -> Series:
+    return changed(ended(series, CHANGE, "^nomad"), ("^up", [(0, END)]), start=CHANGE)
+
+
+def away(series: Series, minutes: float) -> Series:
+    """Return series that have no samples for some minutes."""
+    gap: list[Segment] = [("stale", 0), (None, minutes - STEP)]
+    return {key: [(value, CHANGE), *gap, (value, END)] for key, [(value, _)] in series.items()}
+
+
+A, B = exporter("a", "A", 50), exporter("b", "B", 50)
+TWIN_OF_A, TWIN_OF_B = exporter("a2", "A", 50), exporter("b2", "B", 50)
+
+ON_TIME = {CHANGE + 1.75: {}, CHANGE + 2.25: MISSED, END - 1: MISSED}
+AS_FOR_ANY_PAIR = {CHANGE + 9: {}, CHANGE + 11: {("NomadExporterDown", "warning"): 1}}
+
+CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
+    "target is down": (A | down(B), ON_TIME),
+    "target disappears": (A | removed(B), ON_TIME),
+    "exporter is lost while most clients are left out on purpose": (
+        exporter("a", "A", 10) | removed(exporter("b", "B", 10)),
+        ON_TIME,
+    ),
+    "other exporter has no clients": (exporter("a", "A", 0) | removed(exporter("b", "B", CLIENTS)), ON_TIME),
+    "both exporters of one filter are lost": (A | TWIN_OF_A | removed(B | TWIN_OF_B), ON_TIME),
+    "one of two lost exporters returns": (
+        exporter("a", "A", 40) | away(exporter("b", "B", 40), 4) | ended(exporter("c", "C", 20), CHANGE + 1),
+        ON_TIME,
+    ),
+    "alert ends with a new exporter": (
+        A | removed(B) | begun(TWIN_OF_B, CHANGE + 4),
+        {CHANGE + 4: MISSED, CHANGE + 8: {}},
+    ),
+    "loss of all exporters is left to the critical alert": (
+        removed(A | B),
+        {CHANGE + 3: {}, CHANGE + 6: {("NomadExporterDown", "critical"): 1}},
+    ),
+    "exporter has a twin": (A | down(B) | TWIN_OF_B, AS_FOR_ANY_PAIR),
+    "one of a pair that leaves out most clients is lost": (
+        exporter("a", "A", 30) | down(exporter("a2", "A", 30)),
+        AS_FOR_ANY_PAIR,
+    ),
+    "restart takes almost two minutes": (A | away(B, 1.75), NEVER),
+    "restarted Prometheus scrapes one exporter first": (away(A, 4) | away(B, 4.75), NEVER),
+    "only filter leaves out more clients": (removed(exporter("a", "A", 40)) | added(exporter("a2", "C", 10)), NEVER),
+    "one of two filters is edited while most clients are left out": (
+        exporter("a", "A", 20) | removed(exporter("b", "B", 20)) | added(exporter("b2", "C", 18)),
+        NEVER,
+    ),
+    "one exporter takes over all clients": (removed(A | B) | added(exporter("c", "", CLIENTS)), NEVER),
+    "exporter is removed together with its clients": (
+        changed(A, ("false", [(0, END)]), start=CHANGE + 1) | removed(B),
+        NEVER,
+    ),
+}
+
+TESTS = {name: RuleTest(name, series, firing, step=STEP) for name, (series, firing) in CASES.items()}
+
+
+@pytest.mark.parametrize("name", TESTS)
+def test_alert(complaints: Mapping[str, Sequence[str]], name: str) -> None:
+    assert complaints.get(name, []) == []
+
+
+@pytest.mark.parametrize("are_jobs_read", [True, False])
+def test_texts_name_what_is_no_longer_monitored(tmp_path, are_jobs_read):
+    jobs: Series = {'nomad_cluster_jobs{job="nomad",nomad_cluster="prod",nomad_region="global"}': [(1, END)]}
+    series = A | removed(B) | (jobs if are_jobs_read else removed(jobs))
+
+    texts = alert_texts(series, "NomadClientsNotPolled", CHANGE + 3, tmp_path)
+
+    assert "no other exporter polls 50 clients of prod/global." in texts["summary"]
+    assert texts["summary"].endswith(". No exporter reads the Nomad jobs.") != are_jobs_read
+    assert texts["description"].startswith("Missing filters: B. The servers")
