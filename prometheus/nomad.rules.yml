@@ -11,6 +11,7 @@
 #              At least 2 clients must be affected.
 #   0.5        NomadClientsIneligible: the share of the running clients that take no allocations.
 #   offset 8m  NomadClientsUnreachable: how long a client has the fault before it is counted.
+#   offset 15m The same in a region with more than 10000 clients.
 #   86400      NomadAgentNotLive: after a day, a client that no monitored server knows is assumed to be removed.
 #   4 in 30m   NomadLeaderFlapping: a rolling restart of three servers changes the leader at most three times.
 #   3          NomadNoFailureTolerance: a cluster with fewer voters is not meant to tolerate a failure.
@@ -652,9 +653,16 @@ groups:
 
       # One alert for all such clients. A client counts only after eight minutes, because every client that dies looks
       # like this until it misses its heartbeat, and in a large fleet some client is always dying.
+      # By default, a heartbeat is valid for up to 40 seconds for each 1,000 clients, so the largest fleets wait longer.
       - alert: NomadClientsUnreachable
         expr: |
-          count by (job, nomad_cluster, nomad_region) (nomad:client_unreachable:info and nomad:client_unreachable:info offset 8m)
+          count by (job, nomad_cluster, nomad_region) (
+            nomad:client_unreachable:info and nomad:client_unreachable:info offset 8m
+            unless (
+              nomad:client_unreachable:info and on (job, nomad_cluster, nomad_region) nomad:cluster_clients:count > 10000
+              unless nomad:client_unreachable:info offset 15m
+            )
+          )
         for: 2m
         keep_firing_for: 3m
         labels:

@@ -345,6 +345,11 @@ WHOLE = [
         {20: {("NomadClientsUnreachable", WARNING): 1}},
     ),
     RuleTest(
+        "silent client among 20,000 is not unreachable while its last heartbeat may be valid",
+        changed(healthy(), flat("nomad_cluster_nodes.*true", 20_000), flat("nomad_agent_live.*agent=.c1", 0)),
+        {START + 14: {}, START + 18: {("NomadClientsUnreachable", WARNING): 1}},
+    ),
+    RuleTest(
         "exporters that disagree are a ticket",
         healthy() | DISAGREES,
         {14: {}, 17: {("NomadExportersDisagree", WARNING): 1}},
