@@ -73,6 +73,17 @@ def test_healthy_cluster_is_said_to_be_healthy(expect):
     expect(HEALTHY | agent("c1", 1) | {f'nomad_cluster_clients{{{EAST}, state="ready"}}': 1}, results)
 
 
+@pytest.mark.parametrize(("filters", "shown"), [(["A", "B", "B"], 10), (["", ""], 5)])
+def test_clients_of_exporters_are_added_only_if_their_filters_differ(expect, filters, shown):
+    series = {}
+    for instance, expression in enumerate(filters):
+        labels = f'{EAST}, instance="{instance}"'
+        series[f'nomad_cluster_clients{{{labels}, state="ready"}}'] = 5
+        series[f'nomad_exporter_discovery_clients{{{labels}, filter="{expression}", selected="true"}}'] = 5
+
+    expect(series, {"Cluster / Clients / A": {'{state="ready"}': shown}})
+
+
 def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     scraped = {"nomad_exporter_build_info": 1}
     recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}

@@ -12,7 +12,7 @@ from tools.dashboards.panels.frame import NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
 from tools.dashboards.panels.tiles import name_tile, tile
-from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, with_label
+from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single, with_label
 from tools.dashboards.shared import agents, clusters, jobs, needs
 from tools.dashboards.shared.agents import of_servers
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
@@ -166,8 +166,15 @@ MEMBERS = Row(
 
 
 def clients_by_state(matcher: str) -> str:
-    """Return the number of clients in each state that ``matcher`` selects."""
-    return f"sum by (state) (max by ({CLUSTER}, state) (nomad_cluster_clients{{{matcher}}}))"
+    """Return the number of clients in each state that ``matcher`` selects.
+
+    Exporters with different filters divide the clients, so their numbers are added.
+    """
+    clients = f"nomad_cluster_clients{{{matcher}}}"
+    exporter = f"job, instance, {CLUSTER}"
+    filters = single(f'group by ({exporter}, filter) (nomad_exporter_discovery_clients{{filter!=""}})', by=exporter)
+    by_filter = f"max by ({CLUSTER}, state, filter) ({clients} * on ({exporter}) group_left (filter) {filters})"
+    return f"sum by (state) (max by ({CLUSTER}, state) (sum without (filter) ({by_filter}) or {clients}))"
 
 
 CLIENTS = Row(
