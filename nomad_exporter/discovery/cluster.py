@@ -206,7 +206,7 @@ def _with_selection(region: Region, old: Seed, new: Seed) -> Region:
 def without_selection(region: Region) -> Region:
     """Return a region in which no client is selected, and whose clients count as not yet discovered."""
     roster = {key: agent._replace(is_selected=agent.role is Role.SERVER) for key, agent in region.roster.items()}
-    clients = replace(region.inventory.clients, selected=frozenset(), cache_key=None)
+    clients = replace(region.inventory.clients, selected=frozenset(), cache_key=None, filter=None)
     return Region(replace(region.inventory, clients=clients), roster)
 
 

@@ -66,8 +66,8 @@ class Clients:
     """The answers to the requests for single nodes. A node that changes is a new key, and is requested again."""
     cache_key: CacheKey | None = None
     """None if the list has not been read, or if the servers reported no index for it."""
-    filter: str = ""
-    """The filter that has selected the nodes. After a reload, the seed may have another one that the servers reject."""
+    filter: str | None = None
+    """The filter that has selected the nodes, which is empty if all are wanted. None if no selection was made."""
 
     def may_have_moved(self, before: Clients) -> bool:
         """Return whether a node can have another address than ``before``, without comparing thousands of nodes."""

@@ -67,7 +67,7 @@ def _agents_by_state(region: Region) -> Samples:
 
 def _clients_by_selection(region: Region) -> Samples:
     clients = region.inventory.clients
-    if not clients.nodes:
+    if clients.filter is None:
         return ()
     # The roster keeps a dead client only if it is selected, so the rosters of two exporters would not add up.
     running = [node.id for node in clients.nodes if node.status != DOWN]

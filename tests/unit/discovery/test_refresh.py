@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.refresh import refresh
 from nomad_exporter.discovery.round import RoundContext
 from nomad_exporter.discovery.trust import Seed
@@ -192,6 +193,14 @@ def test_metrics_count_the_running_clients_that_the_filter_selects():
 @pytest.mark.parametrize("settings", [{"servers_only": True}, {"filter": "Name = c1"}])
 def test_exporter_that_has_read_no_clients_counts_none(settings):
     assert counted_clients(Watcher(seed(**settings)).run()) == {}
+
+
+def test_exporter_whose_new_filter_is_rejected_no_longer_claims_the_old_one():
+    watcher = Watcher(seed(filter='Name == "c1"')).run()
+
+    watcher.discovery = with_seeds(watcher.discovery, (seed(filter="Name = c1"),))
+
+    assert counted_clients(watcher.run()) == {}
 
 
 def test_long_filters_have_short_labels_that_differ():
