@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 
 from nomad_sim.model.jobs.catalogue import CART
-from tests.simulation.divided import CLIENTS, FIRST_HALF, SECOND_HALF, WatchedCluster
+from tests.simulation.divided import CLIENTS, FIRST_HALF, SECOND_HALF, Monitoring, WatchedCluster
 from tests.simulation.prometheus import Timeline
 from tests.support.profiles import share
 
@@ -22,19 +22,17 @@ pytestmark = [
 HEALTHY_MINUTES = 3
 
 
-def undivided(folder: Path) -> WatchedCluster:
-    watched = WatchedCluster(folder)
-    watched.start_exporter("only")
-    watched.watch(HEALTHY_MINUTES)
-    return watched
+@pytest.fixture
+def watched(tmp_path: Path) -> WatchedCluster:
+    return WatchedCluster(tmp_path)
 
 
-def divided(folder: Path) -> WatchedCluster:
-    watched = WatchedCluster(folder)
-    watched.start_exporter("first", FIRST_HALF)
-    watched.start_exporter("second", SECOND_HALF, has_jobs=False)
-    watched.watch(HEALTHY_MINUTES)
-    return watched
+@pytest.fixture
+def divided(watched: WatchedCluster) -> Monitoring:
+    monitoring = watched.add_monitoring()
+    monitoring.start_exporter("first", FIRST_HALF)
+    monitoring.start_exporter("second", SECOND_HALF, has_jobs=False)
+    return monitoring
 
 
 def notified(timeline: Timeline) -> set[str]:
@@ -113,42 +111,42 @@ INCIDENTS: Mapping[str, Incident] = {
 
 
 @pytest.mark.parametrize("name", share(INCIDENTS))
-def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(tmp_path, name):
-    timelines = []
-    for layout in (undivided, divided):
-        watched = layout(tmp_path)
-        INCIDENTS[name].play(watched)
-        timelines.append(watched.finish())
-    of_one, of_two = timelines
+def test_two_exporters_raise_the_same_alerts_as_one_in_every_minute(watched, divided, name):
+    undivided = watched.add_monitoring()
+    undivided.start_exporter("only")
+    watched.watch(HEALTHY_MINUTES)
 
-    assert of_two == of_one
-    assert min(of_two) > HEALTHY_MINUTES
-    assert notified(of_two) == INCIDENTS[name].alerts
+    INCIDENTS[name].play(watched)
+    timeline = divided.finish()
+
+    assert timeline == undivided.finish()
+    assert min(timeline) > HEALTHY_MINUTES
+    assert notified(timeline) == INCIDENTS[name].alerts
 
 
 @pytest.mark.parametrize(("lost", "stays_target"), [("first", True), ("second", False)])
-def test_lost_exporter_is_one_alert_within_three_minutes(tmp_path, lost, stays_target):
-    watched = divided(tmp_path)
+def test_lost_exporter_is_one_alert_within_three_minutes(watched, divided, lost, stays_target):
+    watched.watch(HEALTHY_MINUTES)
 
-    watched.kill_exporter(lost)
+    divided.kill_exporter(lost)
     if not stays_target:
-        watched.targets.remove(lost)
+        divided.targets.remove(lost)
     watched.watch(20)  # Longer than NomadExporterDown and NomadJobsUnread wait.
-    timeline = watched.finish()
+    timeline = divided.finish()
 
     assert notified(timeline) == {"NomadClientsNotPolled warning"}
     assert list(timeline) == list(range(HEALTHY_MINUTES + 3, watched.minute + 1))
 
 
-def test_rolling_restart_at_new_addresses_raises_nothing(tmp_path):
-    watched = divided(tmp_path)
+def test_rolling_restart_at_new_addresses_raises_nothing(watched, divided):
+    watched.watch(HEALTHY_MINUTES)
 
     for instance, expression in {"second": SECOND_HALF, "first": FIRST_HALF}.items():
-        watched.kill_exporter(instance)
+        divided.kill_exporter(instance)
         watched.watch(1)
-        watched.targets.remove(instance)
-        watched.start_exporter(f"new {instance}", expression, has_jobs=instance == "first")
+        divided.targets.remove(instance)
+        divided.start_exporter(f"new {instance}", expression, has_jobs=instance == "first")
         watched.watch(1)
     watched.watch(16)
 
-    assert watched.finish() == {}
+    assert divided.finish() == {}

@@ -55,13 +55,14 @@ class SimulatedSchedule:
     """Stands in for ``Schedule``. An exception of a poll ends the history.
 
     The phase of a poll follows from its name. Each poll gets another name here, made from ``chance``, so that the order
-    of the polls differs between histories and is the same in each run of one history.
+    of the polls differs between histories and is the same in each run of one history. If ``chance`` is None, the polls
+    keep their names, so that several exporters poll an agent at the same moment.
     """
 
     def __init__(
         self,
         loop: Loop,
-        chance: int,
+        chance: int | None,
         *,
         polls: Iterable[ScheduledPoll],
         timetable: Timetable,
@@ -106,6 +107,8 @@ class SimulatedSchedule:
         """Do nothing: these chores write the log and report to systemd, and no verdict depends on them."""
 
     def _alias(self, name: str) -> str:
+        if self._chance is None:
+            return name
         if name not in self._aliases:
             # The phases of similar names would be related, because they are a checksum.
             self._aliases[name] = str(hash((self._chance, len(self._aliases))))
