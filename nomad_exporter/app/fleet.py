@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
-from itertools import chain, zip_longest
+from itertools import zip_longest
 from typing import Any
 
 from nomad_exporter.agents.poller import Poller, PollGroup
@@ -16,6 +16,9 @@ from nomad_exporter.nomad.client.transport import Transport, find_transport
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF, AgentSource
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll
+
+BATCH_SIZE = 200
+"""How many clients of a large fleet get their first polls before the next clients do."""
 
 
 class Fleet:
@@ -123,12 +126,12 @@ def poll_name(agent: Agent, source: AgentSource[Any], group: PollGroup = PollGro
 
 def _in_first_order(polls_by_agent: Collection[Sequence[ScheduledPoll]]) -> list[ScheduledPoll]:
     """Return the polls of all agents in the order in which they first run."""
-    # The first polls of a large fleet take minutes, and the servers must not wait for them.
-    without_pace = [polls for polls in polls_by_agent if polls[0].pace is None]
+    # The first polls of a large fleet take minutes, so the servers come first, and the clients follow in batches.
+    batches = [[polls for polls in polls_by_agent if polls[0].pace is None]]
     with_pace = [polls for polls in polls_by_agent if polls[0].pace]
-    # The health polls of all agents come first, so that the other polls can reuse their connections.
-    by_source = chain(zip_longest(*without_pace), zip_longest(*with_pace))
-    return [poll for polls in by_source for poll in polls if poll]
+    batches += [with_pace[start : start + BATCH_SIZE] for start in range(0, len(with_pace), BATCH_SIZE)]
+    # The health polls of a batch come first, so that its other polls can reuse their connections.
+    return [poll for batch in batches for polls in zip_longest(*batch) for poll in polls if poll]
 
 
 def usual_interval(source: AgentSource[Any], poll: PollConfig) -> float:

@@ -18,17 +18,18 @@ GC_CHECK_SECONDS = 30.0
 MAX_GROWTH = 1.5
 """By what factor the memory may grow before all objects are checked."""
 
-SWITCH_SECONDS = 0.001
+SWITCH_SECONDS = 0.0005
 """How long a thread that computes may keep another thread waiting. Python's default is 5 ms.
 
 A poll gives up the interpreter about ten times. With the default, polls would pile up during a long scrape.
+With less than this value, the threads that wait for the interpreter take too much time to ask for it.
 """
 
 
 def tune() -> None:
     """Apply these settings to the whole process."""
     gc.set_threshold(*GC_THRESHOLDS)
-    sys.setswitchinterval(float(__import__("os").environ.get("SW", SWITCH_SECONDS)))
+    sys.setswitchinterval(SWITCH_SECONDS)
 
 
 class FullCollections:

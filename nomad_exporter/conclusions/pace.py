@@ -93,9 +93,11 @@ class Pacer:
         if agent.key in self._troubled:
             return
         self._troubled.add(agent.key)
-        seconds = self._interval_of(HEALTH) * self._overload()
+        overload = self._overload()
+        if overload > 1 and snapshot[HEALTH].failure:
+            return  # Its poll of self would most likely fail, too, and might occupy a thread until its timeout.
         for source in _SOURCES:
-            self._hasten(agent, source, seconds, False)
+            self._hasten(agent, source, overload * self._interval_of(HEALTH), False)
 
     def follow_nodes(self, region: RegionKey, nodes: Sequence[Node]) -> None:
         """Poll the resting clients that are affected by the changes since the region's previous list of ``nodes``."""

@@ -123,7 +123,7 @@ def join_host_port(host: str, port: int | str) -> str:
     return f"{host}:{port}"
 
 
-@lru_cache(1 << 15)  # Each scrape and each discovery looks at the address of every agent.
+@lru_cache(1 << 16)  # Each scrape and each discovery looks at the address of every agent.
 def _parse_ip(host: str) -> IPv4Address | IPv6Address | None:
     try:
         ip = ip_address(host)
@@ -140,7 +140,7 @@ _HOST_PORT = re.compile(r"(?:\[([0-9a-f:.]{2,45})\]|([a-z0-9_.-]{1,253})):([0-9]
 _HOST_NAME = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
 
 
-@lru_cache(1 << 15)  # Each discovery looks at the address of every agent.
+@lru_cache(1 << 16)  # Each discovery looks at the address of every agent.
 def advertised_address(scheme: Scheme, host_port: str) -> Address | None:
     """Return the address that an agent advertises as ``host:port``, or None unless the text names one machine."""
     found = _HOST_PORT.fullmatch(host_port.lower())

@@ -11,8 +11,7 @@ that does not hang ends the backoff.
 Pace: a poll can choose another interval after each run. It then has the same phase within that interval.
 
 Capacity: a run that hangs occupies a thread until its timeout. ``CAPACITY`` limits the number of runs at the same time,
-and so the number of threads. Polls in backoff cannot use the last ``RESERVE`` places. Polls with a pace, of which there
-can be thousands, cannot use the last half of these places.
+and so the number of threads. Polls in backoff and polls with a pace cannot use the last ``RESERVE`` places.
 """
 
 from __future__ import annotations
@@ -31,7 +30,13 @@ CAPACITY = 1024
 """The maximum number of polls that run at the same time, each in a thread."""
 
 RESERVE = 128
-"""The part of the capacity that is kept free for polls that are not in backoff."""
+"""The part of the capacity that is kept free for polls that have no pace and are not in backoff."""
+
+MAX_BURST = 32
+"""How many polls with a pace start together.
+
+Polls that start together can time out together, and hundreds of threads that wake at once keep each other from running.
+"""
 
 RAMP_PER_SECOND = 400
 """How many new polls start per second, so that a start or a reload does not poll all agents at once."""
@@ -171,9 +176,10 @@ class Timetable:
     def take(self, now: float) -> list[TimetableEntry]:
         """Return the polls to run now. Each counts as running until it is passed to ``end``."""
         regular = self._take_from(self._regular, now, limit=self._capacity)
-        with_pace = self._take_from(self._with_pace, now, limit=self._capacity - self._reserve // 2)
         in_backoff = self._take_from(self._in_backoff, now, limit=self._capacity - self._reserve)
-        return regular + with_pace + in_backoff
+        limit = min(self._capacity - self._reserve, self._running + MAX_BURST)
+        with_pace = self._take_from(self._with_pace, now, limit)
+        return regular + in_backoff + with_pace
 
     def end(self, entry: TimetableEntry, outcome: PollOutcome, now: float) -> int:
         """Record the end of a run. Return how many intervals the poll has skipped because the run was late or slow."""
@@ -216,10 +222,10 @@ class Timetable:
         self._enqueue(entry)
 
     def _enqueue(self, entry: TimetableEntry) -> None:
-        if entry.hung_runs:
-            self._in_backoff.push(entry)
-        elif entry.poll.pace:
+        if entry.poll.pace:
             self._with_pace.push(entry)
+        elif entry.hung_runs:
+            self._in_backoff.push(entry)
         else:
             self._regular.push(entry)
 

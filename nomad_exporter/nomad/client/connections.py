@@ -161,6 +161,8 @@ class Connections(HTTPAdapter):
     def _can_look_up(self) -> bool:
         """Return whether the name of the agent, or of its proxy, can be resolved, as a new connection requires."""
         first_hop = self._agent.proxy or self._agent
+        if first_hop.address.ip:
+            return True
         try:
             with self._network.waiting():
                 resolve(first_hop.address, self._network.resolver, time.monotonic() + LOOKUP_SECONDS)

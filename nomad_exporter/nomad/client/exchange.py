@@ -82,9 +82,7 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
     """
     reader = _Reader(limits, has_body=not request.startswith(b"CONNECT "))
     try:
-        sock.settimeout(remaining(limits.deadline))
-        sock.sendall(request)
-        _receive(sock, reader, limits.deadline, waiting)
+        _send_and_receive(sock, request, reader, limits.deadline, waiting)
     except ConnectionError:
         if reader.received_size:
             raise
@@ -94,10 +92,16 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
     return reader.finish()
 
 
-def _receive(sock: socket.socket, reader: _Reader, deadline: float, waiting: Waiting) -> None:
+def _send_and_receive(sock: socket.socket, request: bytes, reader: _Reader, deadline: float, waiting: Waiting) -> None:
+    unsent = request
     while not reader.is_complete:
-        sock.settimeout(remaining(deadline))
+        # Each system call gives up the interpreter lock, and other polls need not wait until this thread has it again.
         with waiting():
+            if unsent:
+                sock.settimeout(remaining(deadline))
+                sock.sendall(unsent)
+                unsent = b""
+            sock.settimeout(remaining(deadline))
             data = sock.recv(_PIECE_BYTES)
             arrived_at = time.monotonic()
         # At the end of ``waiting``, this thread waits until no other poll is computing. The agent did not cause that

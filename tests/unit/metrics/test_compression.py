@@ -64,3 +64,15 @@ def test_short_shared_texts_are_compressed_together():
     lines = LINES.splitlines(keepends=True)
 
     assert compress(map(shared_text, lines)) == compress([LINES])
+
+
+def test_parts_of_a_long_exposition_are_not_held_at_once(monkeypatch):
+    monkeypatch.setattr(compression, "BATCH_BYTES", 10)
+    batches = []
+    deflate = compression._deflate
+    monkeypatch.setattr(compression, "_deflate", lambda text: batches.append(text) or deflate(text))
+
+    body = compress([b"line\n"] * 5)
+
+    assert decompress_first_stream(body) == b"line\n" * 5
+    assert max(map(len, batches)) == 10

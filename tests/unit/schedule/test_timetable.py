@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -13,8 +14,11 @@ from hypothesis import strategies as st
 
 from nomad_exporter.base.backoff import MAX_BACKOFF_SECONDS
 from nomad_exporter.schedule.timetable import (
+    CAPACITY,
+    MAX_BURST,
     RAMP_PER_SECOND,
     RECHECK_SECONDS,
+    RESERVE,
     PollOutcome,
     ScheduledPoll,
     Timetable,
@@ -248,6 +252,26 @@ def test_polls_that_hang_leave_the_reserve_to_others() -> None:
 
     assert max(late for name, late in simulation.late.items() if int(name[1:]) < 20) <= 0.1
     assert {poll.name for poll in hanging} <= {name for name, runs in simulation.runs.items() if len(runs) > 1}
+
+
+def test_polls_with_a_pace_start_in_small_bursts_and_leave_the_reserve_to_others() -> None:
+    clients = [replace(poll, pace=lambda: 120.0) for poll in new_polls(range(2000))]
+    timetable = Timetable()
+    timetable.replace(clients, START)
+
+    bursts = [len(timetable.take(START + HOUR)) for _ in range(100)]
+    timetable.add(new_poll("server"), START + HOUR)
+
+    assert (max(bursts), sum(bursts)) == (MAX_BURST, CAPACITY - RESERVE)
+    assert [entry.poll.name for entry in timetable.take(START + HOUR)] == ["server"]
+
+
+def test_poll_whose_pace_fails_keeps_its_usual_interval() -> None:
+    with recorded_log("nomad_exporter.schedule") as records:
+        due = next_due(replace(new_poll(), pace=lambda: 1 / 0), START)
+
+    assert due == next_due(new_poll(), START)
+    assert [record.getMessage() for record in records] == ["internal error"]
 
 
 def test_thousand_hanging_agents_of_two_thousand_delay_nobody() -> None:

@@ -57,6 +57,20 @@ def test_calls_run_in_their_order(workers: Workers) -> None:
     assert numbers == [*range(50)]
 
 
+def test_calls_that_can_wait_run_after_later_calls(workers: Workers) -> None:
+    order: list[str] = []
+    gate = Gate()
+    done = Calls()
+    workers.submit(gate)
+    workers.submit(partial(order.append, "client"), done, can_wait=True)
+    workers.submit(partial(order.append, "server"))
+
+    gate.open()
+
+    assert done.wait_for(1)
+    assert order == ["server", "client"]
+
+
 def test_one_call_computes_at_a_time(workers: Workers) -> None:
     gate, calls = Gate(), Calls()
     workers.submit(gate)

@@ -134,6 +134,17 @@ def test_missing_page_is_a_failure(takes: float, reply: Reply | Failure, reason:
     assert (failure.reason, failure.has_partial_response) == (reason, True)
 
 
+@pytest.mark.parametrize(("takes", "is_complete"), [(0.25, True), (0.5, False)])
+def test_long_list_gets_more_time_for_each_page(takes: float, is_complete: bool) -> None:
+    paths = [FIRST_PAGE, *(f"/v1/nodes?stale&per_page=500&next_token={number}" for number in range(40))]
+    pages = {path: Reply(200, b"[]", {b"x-nomad-nexttoken": b"%d" % number}) for number, path in enumerate(paths)}
+    clock = FakeClock()
+
+    outcome = poll(FakeWire({**pages, paths[-1]: listing()}, clock, takes), clock=clock)
+
+    assert isinstance(outcome, Nodes) == is_complete
+
+
 def test_endless_pages_are_refused() -> None:
     endless = Reply(200, b"[]", {b"x-nomad-nexttoken": TOKEN.encode()})
 
