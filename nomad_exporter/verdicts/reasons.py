@@ -95,8 +95,9 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.STARTING: ReasonRow(
         _ALL,
-        "The exporter or the agent has just started, and not every poll that the verdict needs has ended. Nothing "
-        "proves that the agent is dead, so the agent counts as live; nothing else is known about it.",
+        "Not every poll that the verdict needs has ended. The exporter or the agent has just started, or a probe has "
+        "just begun to ask about a client of a large fleet. Nothing proves that the agent is dead, so the agent counts "
+        "as live; nothing else is known about it.",
         "Wait a few seconds. If the reason persists, check the exporter's log for failed polls.",
         yes=_LIVE,
     ),

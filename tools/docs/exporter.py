@@ -7,8 +7,10 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Any
 
+from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
 from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Kind
+from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.jobs.judge.causes import CAUSES
 from nomad_exporter.jobs.judge.states import JOB_STATES
@@ -179,6 +181,15 @@ def paths() -> str:
     """Return a table of all paths."""
     rows = [(f"`{route.path}`", ", ".join(route.methods), mark_code(route.summary)) for route in ROUTES]
     return format_table(("Path", "Methods", "Response"), rows)
+
+
+def long_intervals() -> str:
+    """Return a table of the intervals of a healthy client by the size of the fleet."""
+    rows = [
+        (f"more than {row.clients:,}", durations.text(row.health), durations.text(row.agent_self))
+        for row in LONG_INTERVALS
+    ]
+    return format_table(("Discovered clients", "Interval of `/v1/agent/health`", "Interval of `/v1/agent/self`"), rows)
 
 
 def limits() -> str:

@@ -24,6 +24,7 @@ from tools.docs.exporter import (
     job_causes,
     job_states,
     limits,
+    long_intervals,
     metrics,
     paths,
     problem_kinds,
@@ -65,6 +66,7 @@ def documented_values() -> Iterator[tuple[str, Any, str]]:
 
 PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
+    "discovery.md": {"long intervals": long_intervals},
     "performance.md": {"limits": limits},
     "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
     "problems.md": {"kinds": problem_kinds},

@@ -9,6 +9,7 @@ from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
 from nomad_exporter.base import backoff, credential_files, durations, log_queue, repeats
 from nomad_exporter.changes import limits as log_limits
+from nomad_exporter.conclusions import pace
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
 from nomad_exporter.jobs.checks import consul
@@ -255,7 +256,7 @@ LIMITS = (
     ),
     Limit("polls that run at the same time", f"{timetable.CAPACITY:,}", "the other polls start late"),
     Limit(
-        "concurrent polls of endpoints whose previous poll has timed out",
+        "concurrent polls of the clients of a large fleet, and of endpoints whose previous poll has timed out",
         str(timetable.CAPACITY - timetable.RESERVE),
         "the other polls start late",
     ),
@@ -264,7 +265,21 @@ LIMITS = (
         durations.text(backoff.MAX_BACKOFF_SECONDS),
         "the pause stops growing; a longer configured interval still applies",
     ),
-    Limit("new agents whose polls start in a second", str(timetable.RAMP_PER_SECOND // 3), "the others start later"),
+    Limit(
+        "first polls that start in a second; a discovered client has two",
+        str(timetable.RAMP_PER_SECOND),
+        "the others start later",
+    ),
+    Limit(
+        "clients with trouble that a [large fleet](discovery.md#very-large-fleets) polls at the usual intervals",
+        str(pace.MAX_TROUBLED),
+        "their intervals double whenever their number does, up to the intervals of a healthy client",
+    ),
+    Limit(
+        "clients of a large fleet that are polled in a second because the servers report a change",
+        str(pace.CHANGES_PER_SECOND),
+        "the others wait for their turn, or for their next regular poll",
+    ),
     Limit(
         "open files that are reserved for the web server, the log and the configuration",
         str(open_files.RESERVED_FILES),
