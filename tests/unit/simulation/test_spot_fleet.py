@@ -63,7 +63,8 @@ def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: P
     critical = outcome.firing[MOST_CLIENTS_LOST].keys()
 
     assert notifying(outcome) == {MOST_CLIENTS_LOST, SOME_CLIENTS_LOST, NODE_DOWN}
-    assert set(range(loss + 8, half_refill + 1)) <= critical <= set(range(loss + 5, half_refill + 6))
+    # The servers notice the loss after 20 s, the exporter reads it within a minute, and then waits for three minutes.
+    assert set(range(loss + 5, half_refill + 1)) <= critical <= set(range(loss + 4, half_refill + 6))
     assert (outcome.firing[NODE_DOWN][half_refill], outcome.firing[NODE_DOWN][refill]) == (9, 4)
     assert max(max(outcome.firing[alert]) for alert in notifying(outcome)) <= refill + 6
     assert outcome.collected_nodes == 0
