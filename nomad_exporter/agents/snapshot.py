@@ -84,10 +84,6 @@ class Reading(Struct, Generic[A], frozen=True):
         """When the poll ended."""
         return self.began + self.seconds
 
-    def age_without_rest(self, at: Instant) -> float:
-        """Return the seconds since the poll ended, without the rest that may follow it."""
-        return at.since(self.began) - self.seconds - self.rest
-
 
 class SourceState(Struct, Generic[A], frozen=True):
     """The polls of one source: the newest reading, the newest answer and its arrival, and the numbers of polls."""

@@ -111,7 +111,7 @@ class Fleet:
 
     def _poll(self, agent: Agent, source: AgentSource[Any], lateness: float) -> PollOutcome:
         outcome = self._poller.poll(agent, source, lateness)
-        self._pacer.review(agent)
+        self._pacer.review(agent, source)
         return outcome
 
     def _wants(self, agent: Agent, source: AgentSource[Any], group: PollGroup) -> bool:

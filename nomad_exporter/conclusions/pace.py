@@ -29,7 +29,7 @@ CHANGES_PER_SECOND = 50
 """How many clients are polled each second because the servers have reported a change of their nodes."""
 
 MAX_CHANGE_DELAY = 120.0
-"""How long such a poll may wait for its turn. By then, every client has had a regular poll."""
+"""How long such a poll may wait for its turn. By then, every client has had a regular poll of its health."""
 
 PROBED_SECONDS = 120.0
 """For how long after a probe a client is polled at the usual intervals."""
@@ -84,20 +84,22 @@ class Pacer:
             return min(usual * self._overload(), with_rest)
         return with_rest
 
-    def review(self, agent: Agent) -> None:
-        """Find out after a poll whether a client has trouble. If its trouble is new, end its rest."""
+    def review(self, agent: Agent, polled: AgentSource[Any]) -> None:
+        """Find out after a poll whether a client has trouble. If so, also end the rest of its other source."""
         snapshot = self._snapshot(agent)
-        if snapshot is None or not _may_rest(snapshot) or not has_trouble(snapshot, self._clock(), self._thresholds()):
+        now = self._clock()
+        if snapshot is None or not _may_rest(snapshot) or not has_trouble(snapshot, now, self._thresholds()):
             self._troubled.discard(agent.key)
             return
-        if agent.key in self._troubled:
-            return
         self._troubled.add(agent.key)
-        overload = self._overload()
-        if overload > 1 and snapshot[HEALTH].failure:
-            return  # Its poll of self would most likely fail, too, and might occupy a thread until its timeout.
-        for source in _SOURCES:
-            self._hasten(agent, source, overload * self._interval_of(HEALTH), False)
+        if polled is SELF:
+            self._hasten(agent, HEALTH, self.interval(agent, HEALTH), False)
+        elif snapshot[HEALTH].failure:
+            # The poll of self will most likely fail, too, and may occupy a thread until its timeout.
+            self._hasten(agent, SELF, self.interval(agent, SELF), False)
+        else:
+            # Only self can show that the trouble is over.
+            self._hasten(agent, SELF, max(0.0, self._seconds_until_due(snapshot, SELF, now)), True)
 
     def follow_nodes(self, region: RegionKey, nodes: Sequence[Node]) -> None:
         """Poll the resting clients that are affected by the changes since the region's previous list of ``nodes``."""
@@ -129,14 +131,18 @@ class Pacer:
             self._hasten(snapshot.agent, source, max(0.0, self._seconds_until_due(snapshot, source, now)), True)
 
     def is_outdated(self, snapshot: Snapshot) -> bool:
-        """Return whether a probe has ended the rest of a client, and the polls that were then due have not ended."""
+        """Return whether the polls of a probed client are older than they could be in a small fleet.
+
+        That is the case until the polls have ended that were due when the first probe ended the client's rest.
+        """
         probes = self._probes.get(snapshot.agent.key)
         health = snapshot[HEALTH].last
         if probes is None or health is None:
             return False
+        if probes.newest.since(health.ended) > self._thresholds().stall_timeout:
+            return True
         if snapshot[HEALTH].failure:
-            # Polls that fail can be in backoff, so they have the same limit as in a small fleet.
-            return probes.first.since(health.ended) > self._thresholds().stall_timeout
+            return False  # Polls that fail can be in backoff in any fleet.
         return any(self._seconds_until_due(snapshot, source, probes.first) < 0 for source in _SOURCES)
 
     def forget_removed(self) -> None:
@@ -190,15 +196,15 @@ def _may_rest(snapshot: Snapshot) -> bool:
 def _affected_clients(
     fleet: Iterable[Snapshot], region: RegionKey, before: Iterable[Node], after: Iterable[Node]
 ) -> list[Agent]:
-    """Return the resting clients whose nodes have changed, or at whose address a new node has registered."""
+    """Return the resting clients whose nodes have changed, or at whose address another node has registered."""
     known = {node.id: node for node in before}
     changed_ids = set()
     new_hosts = set()
     for node in after:
         old = known.pop(node.id, None)
-        if old is None:
+        if old is None or old.address != node.address:
             new_hosts.add(node.address)
-        elif old is not node and old != node:
+        if old is not None and old != node:
             changed_ids.add(node.id)
     changed_ids.update(known)  # The servers no longer list these nodes.
     return [

@@ -319,7 +319,7 @@ class Settings:
     )
     client_health_interval: float | None = _optional(
         "poll.client-health-interval",
-        "Health interval of agents that are only clients (default: by the size of the fleet).",
+        "Health interval of agents that are only clients (default: by fleet size).",
         parsers.duration,
         metavar="DURATION",
         has_check_flag=False,

@@ -15,11 +15,8 @@ from itertools import groupby
 LEVEL = 1
 """Level 1 already shrinks an exposition to a tenth, in a fifth of the time of level 9."""
 
-MIN_SHARED_BYTES = 16 * 1024
-"""A shorter ``SharedText`` is compressed together with its neighbours, which makes the result smaller."""
-
-BATCH_BYTES = 1024 * 1024
-"""How much of the other parts is joined before it is compressed. More would take memory, and hardly save any size."""
+MIN_SEPARATE_BYTES = 16 * 1024
+"""A shorter part is compressed together with its neighbours, which makes the result smaller."""
 
 _GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x04\xff"
 """The header of RFC 1952, without a file name and a time."""
@@ -79,7 +76,7 @@ def compress(parts: Iterable[Part]) -> bytes:
     blocks = []
     checksum = 0
     size = 0
-    for text in _join_unshared(parts):
+    for text in _join_short(parts):
         if isinstance(text, SharedText):
             blocks.append(text.deflated)
             checksum = text.continue_checksum(checksum)
@@ -91,30 +88,17 @@ def compress(parts: Iterable[Part]) -> bytes:
     return b"".join([_GZIP_HEADER, *blocks, _LAST_BLOCK, trailer])
 
 
-def _join_unshared(parts: Iterable[Part]) -> Iterator[Part]:
-    """Yield the long shared texts as they are, and the parts between them joined to longer texts."""
-    for is_shared, neighbours in groupby(parts, _is_long_and_shared):
-        if is_shared:
+def _join_short(parts: Iterable[Part]) -> Iterator[Part]:
+    """Yield the long parts as they are, so that none is copied, and the parts between them as one text each."""
+    for is_long, neighbours in groupby(parts, _is_long):
+        if is_long:
             yield from neighbours
         else:
-            yield from _join_in_batches(neighbours)
+            yield join(neighbours)
 
 
-def _join_in_batches(parts: Iterable[Part]) -> Iterator[bytes]:
-    batch = []
-    size = 0
-    for part in parts:
-        batch.append(part)
-        size += len(part)
-        if size >= BATCH_BYTES:
-            yield join(batch)
-            batch = []
-            size = 0
-    yield join(batch)
-
-
-def _is_long_and_shared(part: Part) -> bool:
-    return isinstance(part, SharedText) and len(part) >= MIN_SHARED_BYTES
+def _is_long(part: Part) -> bool:
+    return len(part) >= MIN_SEPARATE_BYTES
 
 
 def _deflate(text: bytes) -> bytes:

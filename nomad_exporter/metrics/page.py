@@ -102,12 +102,11 @@ def _join(sections: Iterable[_Section]) -> bytes:
 
 
 def _texts(sections: Iterable[_Section]) -> Iterator[bytes]:
-    """Yield the header and the samples of each section that has samples."""
+    """Yield the text of each section that has samples."""
     for header, chunks in sections:
-        samples = b"".join(chunks)
-        if samples:
-            yield header
-            yield samples
+        text = b"".join([header, *chunks])
+        if len(text) > len(header):
+            yield text
 
 
 def _sections(

@@ -117,7 +117,8 @@ def _find_health_poll_problem(snapshot: Snapshot, now: Instant, thresholds: Thre
 
     failure = state.failure
     last_conclusive = state.evidence
-    if failure and failure.is_own and last_conclusive and last_conclusive.age_without_rest(now) <= thresholds.max_age:
+    max_age = thresholds.max_age + state.rest
+    if failure and failure.is_own and last_conclusive and now.since(last_conclusive.ended) <= max_age:
         # The exporter is at fault, so the last poll that proved anything still holds. A good answer holds only while
         # nothing suggests that the agent has restarted.
         if isinstance(last_conclusive.outcome, Failure):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import lru_cache
 from itertools import chain
 
@@ -39,6 +40,9 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     else:
         situation = situation_of_fleet(site, evaluations, now)
         clusters = _clusters_with_all_agents(site, situation)
+        if site.pacer and site.store.pending:
+            # A large fleet's clusters are exported before all clients have been polled, and so can be counted.
+            clusters = [replace(cluster, clients=None) for cluster in clusters]
         problems = find_problems(situation)
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),

@@ -23,7 +23,7 @@ from tests.support.prometheus import Row
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually
 
-(COUNT_OF_AGENTS,) = re.findall(r"```promql\n(.+?)```", GUIDE, re.DOTALL)
+(COUNT_OF_AGENTS,) = re.findall(r"```promql\n(count.+?)```", GUIDE, re.DOTALL)
 STATIC = yaml_block("job_name: nomad\n")
 NOMAD = yaml_block("job_name: nomad-nodes")
 DROP = yaml_block("metric_relabel_configs")

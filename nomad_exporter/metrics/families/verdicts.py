@@ -55,11 +55,14 @@ class AgentAtScrape(NamedTuple):
 
 
 def _up(agent: AgentAtScrape) -> Samples:
-    state = agent.snapshot[SELF]
+    snapshot = agent.snapshot
+    state = snapshot[SELF]
     if state.last is None:
         return ()
+    # If a client stops responding during its rest, the next poll of self may be minutes away.
+    rest = 0.0 if snapshot.consecutive_failures else state.last.rest
     # An old answer is not "up": the poller may be stuck, for example in name resolution.
-    is_fresh = state.last.age_without_rest(agent.now) <= agent.max_age
+    is_fresh = agent.now.since(state.last.ended) <= agent.max_age + rest
     return one(int(state.failure is None and is_fresh))
 
 

@@ -7,9 +7,9 @@ import zlib
 import pytest
 
 from nomad_exporter.metrics import compression
-from nomad_exporter.metrics.compression import MIN_SHARED_BYTES, SharedText, compress, join
+from nomad_exporter.metrics.compression import MIN_SEPARATE_BYTES, SharedText, compress, join
 
-LINES = b"".join(b'nomad_job_info{nomad_job="job-%d"} 1\n' % number for number in range(MIN_SHARED_BYTES // 10))
+LINES = b"".join(b'nomad_job_info{nomad_job="job-%d"} 1\n' % number for number in range(MIN_SEPARATE_BYTES // 10))
 
 
 def shared_text(text):
@@ -64,15 +64,3 @@ def test_short_shared_texts_are_compressed_together():
     lines = LINES.splitlines(keepends=True)
 
     assert compress(map(shared_text, lines)) == compress([LINES])
-
-
-def test_parts_of_a_long_exposition_are_not_held_at_once(monkeypatch):
-    monkeypatch.setattr(compression, "BATCH_BYTES", 10)
-    batches = []
-    deflate = compression._deflate
-    monkeypatch.setattr(compression, "_deflate", lambda text: batches.append(text) or deflate(text))
-
-    body = compress([b"line\n"] * 5)
-
-    assert decompress_first_stream(body) == b"line\n" * 5
-    assert max(map(len, batches)) == 10

@@ -13,10 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.agents.poller import Poller
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.conclusions import pace
 from nomad_exporter.config import intervals
 from nomad_exporter.config.intervals import LONG_INTERVALS, LongIntervals
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.server.http import Response
 from nomad_exporter.web import resting_clients
 from nomad_exporter.web.responder import responder
@@ -39,7 +41,7 @@ SERVER = server_setup("s1", f"{OWN_NETWORK}.1", 1, False)
 HEALTH = "/v1/agent/health?stale"
 SELF = "/v1/agent/self"
 
-SLOW_HEARTBEATS = replace(TIMING, heartbeat_ttl=(400.0, 800.0))
+SLOW_HEARTBEATS = replace(TIMING, heartbeat_ttl=(400.0, 800.0), failover_heartbeat_ttl=900.0)
 """The heartbeats of 20,000 clients."""
 
 
@@ -61,6 +63,8 @@ class Fleet:
         self.datacenter = Datacenter(History(), self.cluster)
         self.loop = Loop(60.0, self.datacenter.advance)
         self.requests: dict[tuple[str, str], list[float]] = defaultdict(list)
+        self.failures: dict[tuple[str, str], Failure] = {}
+        """How the requests to an agent for a path fail."""
         seed = {"address": f"http://{address_of(SERVER)}"}
         file = folder / "nomad-exporter.yml"
         file.write_text(json.dumps({"discover": [seed], "poll": {"jobs": False, **poll}}))
@@ -122,7 +126,7 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
 
     def record_and_send(transport, path, *arguments, **options):
         fleets[0].requests[transport.agent.name, path].append(fleets[0].loop.now)
-        return send(transport, path, *arguments, **options)
+        return fleets[0].failures.get((transport.agent.name, path)) or send(transport, path, *arguments, **options)
 
     def start_fleet(size: int = 20_000, *, large_above: int = 11, seconds: float = 30, **poll: str) -> Fleet:
         monkeypatch.setattr(intervals, "LONG_INTERVALS", [intervals_of(size)._replace(clients=large_above)])
@@ -268,6 +272,50 @@ def test_mass_failure_stays_within_the_budget_and_every_client_stays_dead(start:
         fleet.run(25)
 
 
+def test_dead_client_beyond_the_budget_is_not_up(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr(pace, "MAX_TROUBLED", 0.01)
+    fleet = start()
+    fleet.cluster.kill("c0")
+    fleet.seconds_until(lambda: fleet.problems("c0"), step=10)
+    fleet.run(45)
+
+    assert re.search(r"agent_up{.*} 0", fleet.text("/metrics?agent=c0"))
+
+
+def test_clients_recover_within_one_interval_of_health_after_a_fault_of_all(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr(pace, "MAX_TROUBLED", 0.1)
+    fleet = start()
+    fleet.failures = {(name, SELF): Failure(FailureReason.TIMEOUT, "no response") for name in CLIENTS}
+    fleet.run(540)
+    assert all(map(fleet.problems, CLIENTS))
+
+    fleet.failures.clear()
+    fleet.run(125)
+
+    assert not any(map(fleet.problems, CLIENTS))
+
+
+def test_fault_of_the_exporter_ends_a_rest_and_then_the_readiness(start: Start) -> None:
+    fleet = start()
+    fleet.probe("/health/ready?agent=c0")
+    fleet.run_to_poll("c0")
+    fleet.failures["c0", HEALTH] = Failure(FailureReason.DNS, "no such host")
+
+    seconds = fleet.seconds_until(lambda: re.search(r"agent_ready{.*} 0", fleet.text("/metrics?agent=c0")))
+
+    assert 45 <= seconds <= 51
+
+
+def test_probed_client_is_not_ready_if_its_polls_stall(start: Start, monkeypatch) -> None:
+    monkeypatch.setattr(resting_clients, "WAIT_SECONDS", 0.0)
+    fleet = start()
+    fleet.probe("/health/ready?agent=c0")
+    fleet.run_to_poll("c0")
+    monkeypatch.setattr(Poller, "wants", lambda *_: False)
+
+    assert fleet.seconds_until(lambda: fleet.probe("/health/ready?agent=c0").status_code == 503, step=5) < 55
+
+
 @pytest.mark.parametrize("path", ["/health/ready", "/health/live", "/health"])
 def test_probe_gets_a_new_poll_and_the_usual_pace_for_a_while(start: Start, path: str) -> None:
     fleet = start()
@@ -313,4 +361,5 @@ def test_cluster_is_exported_before_all_clients_have_been_polled(start: Start, m
     fleet = start(seconds=10)
 
     assert re.search(r"^nomad_cluster_has_leader{.*} 1", fleet.text("/metrics"), re.MULTILINE)
+    assert "nomad_cluster_clients{" not in fleet.text("/metrics")
     assert fleet.text("/-/ready").startswith("agents not polled yet")
