@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import math
 import re
 import threading
 import time
@@ -14,12 +15,15 @@ from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import requests
+
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
 from tools.bench.fleet import Fault, Fleet, on_core
 from tools.bench.nodes import listed_node, node_name
 from tools.bench.polling import (
     INTERVAL,
+    MAX_READY_SECONDS,
     SETTLE_SECONDS,
     Figures,
     cpu_seconds,
@@ -27,7 +31,6 @@ from tools.bench.polling import (
     percentile,
     timed_scrape,
     variables_of_build,
-    wait_until_ready,
 )
 from tools.bench.region import Region
 
@@ -63,7 +66,10 @@ class _Scrapes:
 
 @contextmanager
 def running_setup(server: str, client: str, size: int, churn: int = 0, build: Path | None = None) -> Iterator[Setup]:
-    """Run a recorded server, recorded clients and an exporter with default settings, once that exporter is ready."""
+    """Run a recorded server, recorded clients and an exporter with default settings, once that exporter is ready.
+
+    An exporter that is overloaded may never become ready, and is then used after ``MAX_READY_SECONDS``.
+    """
     for number in range(size):
         listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
     with fleet.controlled(client) as clients, TemporaryDirectory() as folder:
@@ -73,10 +79,18 @@ def running_setup(server: str, client: str, size: int, churn: int = 0, build: Pa
         began = time.monotonic()
         variables = variables_of_build(build)
         with region.running(), on_core(0), running("--config.file", str(config), env=variables) as exporter, on_core(1):
-            wait_until_ready(exporter)
-            seconds_to_ready = time.monotonic() - began
+            seconds_to_ready = _wait_until_ready(exporter, began)
             time.sleep(SETTLE_SECONDS)
             yield Setup(exporter, region, clients, size, seconds_to_ready)
+
+
+def _wait_until_ready(exporter: Exporter, began: float) -> float:
+    """Return the seconds from ``began`` until the exporter has polled every agent, or infinity if it takes too long."""
+    while time.monotonic() - began < MAX_READY_SECONDS:
+        if requests.get(f"{exporter.url}/-/ready", timeout=MAX_READY_SECONDS).ok:
+            return time.monotonic() - began
+        time.sleep(0.5)
+    return math.inf
 
 
 def measure_cost(setup: Setup) -> Figures:

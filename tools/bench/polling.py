@@ -12,7 +12,7 @@ from pathlib import Path
 
 import requests
 
-from tests.support.exporter import Exporter, running
+from tests.support.exporter import running
 from tests.support.waiting import eventually
 from tools.bench.fleet import on_core
 from tools.soak import vitals
@@ -39,17 +39,12 @@ def variables_of_build(build: Path | None) -> dict[str, str]:
     return {"PYTHONPATH": str(build.resolve()), "PYTHONSAFEPATH": "1"}
 
 
-def wait_until_ready(exporter: Exporter) -> None:
-    """Return once the exporter has polled every agent."""
-    eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
-
-
 def measure_fleet(config: Path, seconds: float, *flags: str, build: Path | None = None) -> Figures:
     """Return what the polls of the agents in a file cost alone, and how long scrapes and probes take afterwards."""
     began = time.monotonic()
     variables = variables_of_build(build)
     with on_core(0), running("--config.file", str(config), *flags, env=variables) as exporter, on_core(1):
-        wait_until_ready(exporter)
+        eventually(lambda: exporter.get("/-/ready").ok, MAX_READY_SECONDS)
         ready = time.monotonic() - began
         time.sleep(SETTLE_SECONDS)
         first, _ = timed_scrape(exporter.url)
@@ -112,7 +107,7 @@ def probing(url: str) -> Iterator[list[float]]:
 def timed_scrape(url: str) -> tuple[bytes, float]:
     """Return the compressed page, whose decompression would delay the probes, and the seconds of the scrape."""
     began = time.monotonic()
-    response = requests.get(f"{url}/metrics", headers={"Accept-Encoding": "gzip"}, stream=True, timeout=60)
+    response = requests.get(f"{url}/metrics", headers={"Accept-Encoding": "gzip"}, stream=True, timeout=300)
     return response.raw.read(), time.monotonic() - began
 
 
