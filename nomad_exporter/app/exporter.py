@@ -76,7 +76,7 @@ class Exporter:
 
     ``dropped_lines`` returns how many lines the log has dropped. ``file_limit`` is the limit of open files of the
     process, and ``max_descriptor`` is the highest file descriptor that polls may use. ``notify`` sends a message to
-    systemd.
+    systemd. ``on_fleet`` is called for each new fleet, and is told whether healthy clients are polled less often.
     """
 
     def __init__(
@@ -88,11 +88,13 @@ class Exporter:
         max_descriptor: float = math.inf,
         file_limit: float = math.inf,
         notify: Notify = lambda _: True,
+        on_fleet: Callable[[bool], None] = lambda _: None,
         runtime: Runtime = SYSTEM_RUNTIME,
     ) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
         self._notify = notify
+        self._on_fleet = on_fleet
         self._has_reported_ready = False
         self._file_limit = file_limit
 
@@ -245,7 +247,7 @@ class Exporter:
                 self._replace_agents(config)
             elif self._discoveries:
                 # Equal agents can still have new registrations, because ``Agent.registration`` is not compared.
-                self._agents.replace(config.agents, waits_for_clients=config.poll.long_intervals is None)
+                self._agents.replace(config.agents, waits_for_clients=not config.has_large_fleet)
             self._replace_subjects(config)
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
@@ -270,7 +272,8 @@ class Exporter:
             warn_of_file_limit(config, self._file_limit)
 
     def _replace_agents(self, config: Config) -> None:
-        self._agents.replace(config.agents, waits_for_clients=config.poll.long_intervals is None)
+        self._on_fleet(config.has_large_fleet)
+        self._agents.replace(config.agents, waits_for_clients=not config.has_large_fleet)
         self._agents.render_with(_agent_renderer(config))
         self._fleet.apply(config)
         self._pacer.forget_removed()
@@ -334,7 +337,7 @@ class Exporter:
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
             sightings=self._sightings,
-            pacer=self._pacer if config.poll.long_intervals else None,
+            pacer=self._pacer if config.has_large_fleet else None,
             own_agent=config.own_agent,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
@@ -346,7 +349,7 @@ class Exporter:
         self._schedule.hasten(poll_name(agent, source), seconds, ends_backoff)
 
     def _follow_listing(self, listing: Listing[Any, Any]) -> None:
-        if listing.subject.source is NODES and self._fleet_config.poll.long_intervals:
+        if listing.subject.source is NODES and self._fleet_config.has_large_fleet:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 
     def _poll_again_soon(self, server: Agent) -> None:

@@ -18,18 +18,19 @@ GC_CHECK_SECONDS = 30.0
 MAX_GROWTH = 1.5
 """By what factor the memory may grow before all objects are checked."""
 
-SWITCH_SECONDS = 0.0005
-"""How long a thread that computes may keep another thread waiting. Python's default is 5 ms.
+USUAL_SWITCH_SECONDS = 0.005
+"""How long a thread that computes may keep another thread waiting. This is Python's default."""
 
-A poll gives up the interpreter about ten times. With the default, polls would pile up during a long scrape.
-With less than this value, the threads that wait for the interpreter take too much time to ask for it.
+SHORT_SWITCH_SECONDS = 0.0005
+"""The same time in a large fleet, where polls would otherwise pile up during the seconds of a scrape.
+
+Each waiting thread asks for the interpreter this often. So the short time suits only polls that start in small bursts.
 """
 
 
-def tune() -> None:
-    """Apply these settings to the whole process."""
-    gc.set_threshold(*GC_THRESHOLDS)
-    sys.setswitchinterval(SWITCH_SECONDS)
+def set_switch_interval(has_large_fleet: bool) -> None:
+    """Choose how soon the interpreter switches between threads."""
+    sys.setswitchinterval(SHORT_SWITCH_SECONDS if has_large_fleet else USUAL_SWITCH_SECONDS)
 
 
 class FullCollections:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 from collections.abc import Iterable, Sequence
@@ -9,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from nomad_exporter import __version__
 from nomad_exporter.app.allocator import release_large_blocks
 from nomad_exporter.app.exporter import SYSTEMD_CHORE, Exporter, LoadConfig
-from nomad_exporter.app.interpreter import GC_CHECK_SECONDS, FullCollections, tune
+from nomad_exporter.app.interpreter import GC_CHECK_SECONDS, GC_THRESHOLDS, FullCollections, set_switch_interval
 from nomad_exporter.app.listeners import format_address, open_listeners
 from nomad_exporter.app.open_files import raise_file_limit, share_files
 from nomad_exporter.app.warnings import log_warnings, warn_of_file_limit
@@ -27,7 +28,7 @@ _log = logs.get_logger(__name__)
 
 def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None) -> int:
     """Poll and serve until SIGTERM or SIGINT, then return the exit code. Raise ConfigError if a port cannot be used."""
-    tune()
+    gc.set_threshold(*GC_THRESHOLDS)
     release_large_blocks()
     log = logs.set_up(config.log_level, config.log_format)
     web = CurrentWebConfig(
@@ -42,6 +43,7 @@ def run(config: Config, load_config: LoadConfig, watch: FileWatch | None = None)
         max_descriptor=files.polls,
         file_limit=files.limit,
         notify=notifier(os.environ),
+        on_fleet=set_switch_interval,
     )
     listeners = open_listeners(config.server, web, lambda: exporter.site, files.connections)
     _log_start(config, web.value, listeners, files.limit)

@@ -69,6 +69,11 @@ class Config:
     keys: frozenset[str] = frozenset()
     """The top-level keys that the file sets, as in ``File.keys``. The module ``reload`` says which keys must stay."""
 
+    @property
+    def has_large_fleet(self) -> bool:
+        """Whether the fleet has so many discovered clients that the healthy ones are polled less often."""
+        return self.poll.long_intervals is not None
+
     def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
         """Return this configuration for the whole fleet of listed and discovered ``agents``.
 
