@@ -30,8 +30,8 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     agents = situation.agents_in_service
     are_all_dead = all(_is_dead(evaluation, situation) for evaluation in agents)
     for evaluation in agents:
-        verdict = evaluation.first_no
         failures = _failures(evaluation.snapshot)
+        verdict = evaluation.first_no
         explained: set[VerdictReason | FailureReason | None] = set()
         if verdict:
             problem = _verdict_problem(evaluation, verdict, failures, situation, are_all_dead=are_all_dead)
