@@ -274,7 +274,7 @@ class Snapshot(Struct, frozen=True):
         """The agent's roles in the newest answer to ``health`` or ``self``. Empty if there is no answer."""
         health = self[HEALTH]
         agent_self = self[SELF]
-        if health.answer and (not agent_self.answered or _answered_at(health) >= agent_self.answered.monotonic):
+        if health.answer and (not agent_self.answered or _answered_at(health) >= _answered_at(agent_self)):
             return health.answer.roles
         if agent_self.answer:
             return agent_self.answer.roles

@@ -354,11 +354,11 @@ class Exporter:
 
     def _poll_again_soon(self, server: Agent) -> None:
         # A single answer leaves open whether the server stores nothing, or whether its leader is just busy.
-        self._schedule.hasten(poll_name(server, SELF), REPLICATION_SECONDS)
+        self._hasten_poll(server, SELF, REPLICATION_SECONDS, ends_backoff=False)
 
     def _identify_at_once(self, agent: Agent) -> None:
         # Only self shows which agent has returned, and the polls of self may be in backoff.
-        self._schedule.hasten(poll_name(agent, SELF), 0.0, ends_backoff=True)
+        self._hasten_poll(agent, SELF, 0.0, ends_backoff=True)
 
     def _hasten_discovery(self, agent: Agent) -> None:
         seconds = CLIENT_CHANGE_SECONDS if agent.is_client else SERVER_CHANGE_SECONDS

@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 
 import requests
 
+from nomad_exporter.nomad.sizes import MIB
 from tests.support.exporter import Exporter, running
 from tools.bench import fleet
 from tools.bench.fleet import Fault, Fleet, on_core
@@ -28,6 +29,8 @@ from tools.bench.polling import (
     Figures,
     cpu_seconds,
     find_values,
+    in_background,
+    peak_bytes,
     percentile,
     timed_scrape,
     variables_of_build,
@@ -108,7 +111,7 @@ def measure_cost(setup: Setup) -> Figures:
     lateness = find_values(page, "poll_lateness_seconds")
     return {
         "cores": cores,
-        "peak MB": _peak_megabytes(pid),
+        "peak MB": peak_bytes(pid) / MIB,
         "late p99 ms": 1000 * percentile(lateness, 0.99),
         "late max ms": 1000 * max(lateness),
         "server late max ms": 1000 * _server_lateness(setup.region, began),
@@ -161,22 +164,16 @@ def measure_mass_failure(setup: Setup, fault: Fault) -> Figures:
 def _scraping(exporter: Exporter) -> Iterator[_Scrapes]:
     """Scrape the exporter in a thread within the block: at once, and then every ``INTERVAL`` seconds."""
     scrapes = _Scrapes()
-    is_over = threading.Event()
 
-    def scrape() -> None:
+    def scrape(is_over: threading.Event) -> None:
         pause = 0.1  # The measurement of the block begins first.
         while not is_over.wait(pause):
             scrapes.newest, seconds = timed_scrape(exporter.url)
             scrapes.seconds.append(seconds)
             pause = max(0.0, INTERVAL - seconds)
 
-    thread = threading.Thread(target=scrape)
-    thread.start()
-    try:
+    with in_background(scrape):
         yield scrapes
-    finally:
-        is_over.set()
-        thread.join()
 
 
 def _wait_for_next_check(began: float) -> None:
@@ -198,10 +195,3 @@ def _server_lateness(region: Region, since: float) -> float:
     times = [*region.health_polls, time.monotonic()]
     gaps = [later - earlier for earlier, later in pairwise(times) if later >= since]
     return max(0.0, max(gaps) - HEALTH_INTERVAL)
-
-
-def _peak_megabytes(pid: int) -> float:
-    """Return the highest resident memory that a process has had."""
-    status = Path(f"/proc/{pid}/status").read_text()
-    [kibibytes] = re.findall(r"VmHWM:\s+(\d+)", status)
-    return int(kibibytes) / 1024

@@ -19,7 +19,7 @@ from tests.support.exporter import Exporter, running
 from tools.bench.fleet import on_core
 from tools.bench.jobs import JobsAPI
 from tools.bench.jobs_server import JobsServer
-from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds, percentile, probing
+from tools.bench.polling import INTERVAL, MAX_READY_SECONDS, Figures, cpu_seconds, peak_bytes, percentile, probing
 
 CHANGES_PER_SECOND = 10
 
@@ -181,9 +181,7 @@ class _Cost:
 
 def _usage(setup: Setup) -> _Usage:
     pid = setup.exporter.process.pid
-    peak = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
-    assert peak
-    return _Usage(cpu_seconds=cpu_seconds(pid), sent_bytes=setup.server.sent_bytes, peak_bytes=int(peak[1]) * 1024)
+    return _Usage(cpu_seconds=cpu_seconds(pid), sent_bytes=setup.server.sent_bytes, peak_bytes=peak_bytes(pid))
 
 
 def _figures(cost: _Cost, reference: _Cost) -> Figures:

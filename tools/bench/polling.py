@@ -6,7 +6,7 @@ import gzip
 import re
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -85,23 +85,30 @@ def measure_requests(port: int, number: int = 2000) -> Figures:
 
 
 @contextmanager
+def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
+    """Run ``work`` in a thread within the block. It must return once its argument is set, at the end of the block."""
+    is_over = threading.Event()
+    thread = threading.Thread(target=work, args=(is_over,))
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+
+
+@contextmanager
 def probing(url: str) -> Iterator[list[float]]:
     """Probe ``url`` in a thread within the block; return the list of the seconds that each probe takes."""
     probes: list[float] = []
-    is_over = threading.Event()
 
-    def probe() -> None:
+    def probe(is_over: threading.Event) -> None:
         session = requests.Session()
         while not is_over.wait(PROBE_SECONDS):
             probes.append(session.get(url, timeout=60).elapsed.total_seconds())
 
-    thread = threading.Thread(target=probe)
-    thread.start()
-    try:
+    with in_background(probe):
         yield probes
-    finally:
-        is_over.set()
-        thread.join()
 
 
 def timed_scrape(url: str) -> tuple[bytes, float]:
@@ -121,6 +128,12 @@ def cpu_seconds(pid: int) -> float:
     """Return the CPU time that a process has used so far."""
     # This is the clock of clock_getcpuclockid(3). The times in /proc have steps of 10 ms, or lack the ended threads.
     return time.clock_gettime((~pid << 3) | 2)
+
+
+def peak_bytes(pid: int) -> int:
+    """Return the highest resident memory that a process has had so far."""
+    [kibibytes] = re.findall(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
+    return int(kibibytes) * 1024
 
 
 def percentile(values: Sequence[float], share: float) -> float:
