@@ -174,7 +174,8 @@ class Poller:
         if self.rests and agent.is_discovered_client:
             reading = structs.replace(reading, rest=self.rests[source])
         changes = self.store.record(agent, reading)
-        # In a large fleet, some client has new statistics at any moment. The regular check of verdicts finds the rest.
+        # In a large fleet, new statistics arrive all the time, and would cause a check of all verdicts every second.
+        # If such statistics change a verdict, the next regular check finds that.
         if changes or (not reading.rest and reading.outcome != before[source].answer):
             self.on_changes(changes)
         self._follow_up(before, reading)

@@ -97,7 +97,7 @@ class SourceState(Struct, Generic[A], frozen=True):
     answer: A | None = None
     answered: Instant | None = None
     rest: float = 0.0
-    """For how many seconds after the newest answer the exporter has chosen, or may choose, not to poll."""
+    """The part of the newest answer's age that does not count, because the next poll was planned later than usual."""
     last_failure: tuple[Failure, Instant] | None = None
     """The newest failure and the end of its poll. A later answer does not discard the failure."""
     polls: int = 0
@@ -121,7 +121,8 @@ class SourceState(Struct, Generic[A], frozen=True):
         if is_overtaken or outcome.is_leaderless:
             return counted
         evidence = self.evidence if outcome.is_own else reading
-        rest = min(self.rest, max(0.0, self.age(reading.began)))  # The answer begins to age with the first failed poll.
+        # A failed poll ends the rest, so the time from then on counts towards the age of the last answer.
+        rest = min(self.rest, max(0.0, self.age(reading.began)))
         failed = replace(counted, last=reading, failure=outcome, last_failure=(outcome, reading.ended))
         return replace(failed, evidence=evidence, rest=rest)
 
@@ -379,7 +380,7 @@ class Snapshot(Struct, frozen=True):
 
     @property
     def rest(self) -> float:
-        """The rest that may follow the newest poll of ``health``, and so the longest planned time without any poll."""
+        """By how many seconds the next poll of ``health`` may be later than usual."""
         newest = self[HEALTH].last
         return newest.rest if newest else 0.0
 

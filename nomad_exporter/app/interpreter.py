@@ -22,9 +22,10 @@ USUAL_SWITCH_SECONDS = 0.005
 """How long a thread that computes may keep another thread waiting. This is Python's default."""
 
 SHORT_SWITCH_SECONDS = 0.0005
-"""The same time in a large fleet, where polls would otherwise pile up during the seconds of a scrape.
+"""The shorter switch interval for a large fleet. Without it, polls would pile up during a scrape of several seconds.
 
-Each waiting thread asks for the interpreter this often. So the short time suits only polls that start in small bursts.
+Each waiting thread wakes up this often, which takes too much CPU time if hundreds of threads wait. So only a large
+fleet gets this interval, because the polls of its clients start in small bursts.
 """
 
 

@@ -41,7 +41,7 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
         situation = situation_of_fleet(site, evaluations, now)
         clusters = _clusters_with_all_agents(site, situation)
         if site.pacer and site.store.pending:
-            # A large fleet's clusters are exported before all clients have been polled, and so can be counted.
+            # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
             clusters = [replace(cluster, clients=None) for cluster in clusters]
         problems = find_problems(situation)
         other_parts = [

@@ -1,7 +1,7 @@
 """Families about a cluster. They depend on the instant of the scrape.
 
 The samples of a cluster begin when all its agents have been polled once. They end when it has no agents any more.
-In a large fleet, only the numbers of clients wait for the first polls of the clients.
+In a large fleet, they begin before the clients have been polled, except for the samples that count clients.
 """
 
 from __future__ import annotations

@@ -95,7 +95,8 @@ def exchange(sock: socket.socket, request: bytes, limits: Limits, waiting: Waiti
 def _send_and_receive(sock: socket.socket, request: bytes, reader: _Reader, deadline: float, waiting: Waiting) -> None:
     unsent = request
     while not reader.is_complete:
-        # Each system call gives up the interpreter lock, and other polls need not wait until this thread has it again.
+        # After each system call, this thread waits for the interpreter lock. So sending is inside ``waiting``, too,
+        # which lets other polls run meanwhile.
         with waiting():
             if unsent:
                 sock.settimeout(remaining(deadline))

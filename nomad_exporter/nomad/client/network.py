@@ -18,7 +18,10 @@ At the end of the block, the thread waits for its next turn.
 """
 
 SPARE_DESCRIPTORS = 2048
-"""How many file descriptors idle connections to clients leave to the running polls, unless that is over a quarter."""
+"""How many file descriptors are kept free for running polls. Idle connections to clients may not use them.
+
+If the limit of open files is low, only a quarter of the descriptors is kept free.
+"""
 
 
 @dataclass(frozen=True, slots=True)
