@@ -339,6 +339,7 @@ class Exporter:
             sightings=self._sightings,
             pacer=self._pacer if config.has_large_fleet else None,
             own_agent=config.own_agent,
+            ui_urls=config.ui_urls,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from ipaddress import ip_network
 from pathlib import Path
@@ -15,7 +15,7 @@ from nomad_exporter.config.jobs import JobsConfig, build_jobs_config
 from nomad_exporter.config.settings import Settings
 from nomad_exporter.config.tls import build_tls
 from nomad_exporter.discovery.trust import Seed, needs_allow
-from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy
+from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Address, Agent, Credentials, Proxy, RegionKey
 from nomad_exporter.server.listen import Listen
 from nomad_exporter.verdicts.thresholds import Thresholds
 
@@ -73,6 +73,12 @@ class Config:
     def has_large_fleet(self) -> bool:
         """Whether the fleet has so many discovered clients that the healthy ones are polled less often."""
         return self.poll.long_intervals is not None
+
+    @property
+    def ui_urls(self) -> Mapping[RegionKey, str]:
+        """The URLs of Nomad's web interface. The region's name is empty if a URL applies to the whole cluster."""
+        agents = [*self.agents, *(seed.agent for seed in self.seeds)]
+        return {RegionKey(agent.cluster, agent.region): agent.ui_url for agent in agents if agent.ui_url}
 
     def for_fleet(self, agents: tuple[Agent, ...]) -> Config:
         """Return this configuration for the whole fleet of listed and discovered ``agents``.
@@ -152,6 +158,7 @@ def build_agent(settings: Settings, host_name: str) -> Agent:
         credentials=Credentials(settings.token, settings.token_file, basic_auth, settings.jobs_token_file),
         tls=tls,
         proxy=proxy,
+        ui_url=settings.ui_url or "",
     )
 
 

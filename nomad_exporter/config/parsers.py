@@ -19,6 +19,7 @@ from nomad_exporter.server.listen import Listen
 T = TypeVar("T")
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
+_UI_URL = re.compile(r"(?P<base>https?://[^/?#\s@\\]+(?:/[^/?#\s]+)*?)(?:/ui(?:[/?#]\S*)?|/?)")
 _MUST_BE_AGENT_URL = "must be a URL such as http://127.0.0.1:4646, https://host:4646 or unix:///path/to/api.sock"
 _PLACEHOLDER = re.compile(r"\$\{\w+[^}]*\}|\$\(\w+\)|\{\{.*?\}\}")
 """Matches ``${NAME}`` of shells, ``$(NAME)`` of Kubernetes, and the templates of Nomad, Consul and Helm."""
@@ -94,6 +95,14 @@ def external_url(text: str) -> str:
     if not match:
         raise ValueError("must be a URL such as https://example.org/nomad")
     return url_path(match[1] or "/")
+
+
+def ui_url(text: str) -> str:
+    """Return the URL of Nomad's web interface, without ``/ui`` and whatever follows it in a browser's address bar."""
+    match = _UI_URL.fullmatch(text)
+    if not match or not is_printable(text):
+        raise ValueError("must be a URL without a password, such as https://nomad.example.org:4646")
+    return match["base"]
 
 
 def mode(text: str) -> int:

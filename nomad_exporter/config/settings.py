@@ -231,6 +231,13 @@ class Settings:
         parsers.proxy_url,
         metavar="URL",
     )
+    ui_url: str | None = _optional(
+        "nomad.ui-url",
+        "URL of Nomad's web interface, to which the status page links.",
+        parsers.ui_url,
+        metavar="URL",
+        has_check_flag=False,
+    )
     discover: bool = _switch("nomad.discover", "Monitor every agent in the region of --nomad.address.")
     allow: tuple[IPv4Network | IPv6Network, ...] = _repeated(
         "nomad.discover-allow",

@@ -247,6 +247,8 @@ class Agent:
     region: str = ""
     """The configured region, which is used until the agent reports its own region."""
     proxy: Proxy | None = None
+    ui_url: str = field(default="", compare=False)
+    """Where a browser finds Nomad's web interface, without ``/ui``. It is not compared, because no poll uses it."""
     is_consul: bool = False
     """Whether this is the Consul agent, which gets its token in another header and is not monitored itself."""
     is_discovered: bool = False

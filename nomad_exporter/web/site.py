@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import KW_ONLY, dataclass, field
 
@@ -15,6 +15,7 @@ from nomad_exporter.conclusions.problems.sightings import Sightings
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.regions.store import RegionStore
 
 Entries = tuple[Entry[Rendered], ...]
@@ -43,6 +44,8 @@ class Site(Knowledge):
     """Is told which clients the probes ask about. None unless the fleet is large."""
     own_agent: str = ""
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
+    ui_urls: Mapping[RegionKey, str] = field(default_factory=dict)
+    """The URLs of Nomad's web interface, as in ``Config.ui_urls``."""
 
     def is_polling(self, now: Instant) -> bool:
         """Return whether any poll has started or ended within the stall timeout. True if there is no agent to poll."""

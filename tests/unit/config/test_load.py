@@ -103,3 +103,11 @@ def test_configuration_for_the_fleet_differs_only_in_agents_and_intervals(load: 
 
     changed = {field.name for field in fields(Config) if getattr(fleet, field.name) != getattr(config, field.name)}
     assert changed == {"agents", "poll", "jobs", "thresholds", "warnings"}
+
+
+def test_web_interface_belongs_to_the_cluster_of_its_agent_or_seed(load: Load) -> None:
+    seeds = "discover: [{address: 'http://a:4646', cluster: lab, region: east, ui_url: 'https://lab/ui/jobs'}]"
+
+    assert load(seeds).ui_urls == {("lab", "east"): "https://lab"}
+    assert load(ui_url="https://nomad", cluster="prod").ui_urls == {("prod", ""): "https://nomad"}
+    assert load(ONE_AGENT).ui_urls == {}

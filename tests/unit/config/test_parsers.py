@@ -294,6 +294,18 @@ def test_invalid_external_url_is_refused(text: str) -> None:
         parsers.external_url(text)
 
 
+@pytest.mark.parametrize("end", ["", "/", "/ui", "/ui/", "/ui/jobs/web@default?region=east"])
+@pytest.mark.parametrize("base", ["https://nomad.example.org", "http://[::1]:4646", "https://ui/uinomad"])
+def test_url_of_the_web_interface_may_be_pasted_from_a_browser(base: str, end: str) -> None:
+    assert parsers.ui_url(base + end) == base
+
+
+@pytest.mark.parametrize("text", ["", "nomad:4646", "javascript:alert(1)", "https://me:secret@nomad", "https://a b"])
+def test_invalid_url_of_the_web_interface_is_refused(text: str) -> None:
+    with pytest.raises(ValueError, match=r"^must be a URL without a password"):
+        parsers.ui_url(text)
+
+
 @pytest.mark.parametrize(("text", "number"), [("0", 0), ("40", 40)])
 def test_limit_may_be_zero(text: str, number: int) -> None:
     assert parsers.limit(text) == number

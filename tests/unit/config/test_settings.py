@@ -109,7 +109,7 @@ def test_setting_belongs_to_a_section(setting: Setting) -> None:
 def test_settings_without_effect_on_a_single_poll_are_not_in_check() -> None:
     assert {field for field, setting in SETTINGS.items() if not setting.has_check_flag} == {
         *("interval", "health_interval", "client_health_interval", "max_requests_per_second", "max_age"),
-        *("discover_interval", "failure_threshold"),
+        *("discover_interval", "failure_threshold", "ui_url"),
         *("jobs", "jobs_interval", "jobs_meta", "critical_jobs", "muted_jobs"),
         *("listen", "probe_listen", "probe_details", "systemd_socket", "socket_mode", "web_config_file"),
         *("telemetry_path", "external_url", "route_prefix", "max_requests", "disable_exporter_metrics"),
