@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.timeline import UNSEEN, Timeline
-from nomad_exporter.nomad.agent import Agent, AgentKey
+from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
+from nomad_exporter.regions.subject import RegionSource
 from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states
 from nomad_exporter.verdicts.evaluate import AgentState, evaluate, evaluate_agent
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
@@ -65,14 +66,33 @@ KnownClusters = Mapping[tuple[str, str], KnownCluster]
 """The clusters that have a status, by their labels ``nomad_cluster`` and ``nomad_region``."""
 
 
+class Timelines(NamedTuple):
+    """The timelines of the nodes of a region by their IDs, or of its jobs by their keys."""
+
+    by_key: Mapping[Hashable, Timeline]
+    members: object
+    """The judged nodes or jobs that the timelines have seen last."""
+    is_outdated: bool
+
+
+RegionTimelines = Mapping[tuple[RegionKey, RegionSource[Any, Any]], Timelines]
+"""The timelines of each subject of each region."""
+
+
 @dataclass(frozen=True, slots=True)
 class FleetState:
-    """What is known about all agents and clusters at one instant."""
+    """What is known about all agents and clusters at one instant, and the timelines of all nodes and jobs."""
 
     agents: KnownAgents = field(default_factory=dict)
     clusters: KnownClusters = field(default_factory=dict)
     thresholds: Thresholds | None = None
     """The thresholds with which the verdicts were made. A reload can change them."""
+    regions: RegionTimelines = field(default_factory=dict)
+
+    def timeline_of(self, region: RegionKey, source: RegionSource[Any, Any], key: Hashable) -> Timeline:
+        """Return the timeline of a node by its ID, or of a job by its key."""
+        timelines = self.regions.get((region, source))
+        return timelines.by_key.get(key, UNSEEN) if timelines else UNSEEN
 
 
 def next_state(

@@ -57,6 +57,11 @@ class Situation:
             return self.agents
         return [evaluation for evaluation in self.agents if evaluation.snapshot.agent.key not in retired]
 
+    @property
+    def has_several_regions(self) -> bool:
+        """Whether a name alone may not tell in which region something is."""
+        return max(len(self.clusters), len(self.jobs)) > 1
+
     def has_node(self, judged: JudgedNode) -> bool:
         """Return whether the situation is about a node."""
         return self.node_ids is None or judged.node.id in self.node_ids
@@ -97,6 +102,12 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
         jobs=known.jobs(now),
         discoveries=known.discoveries,
     )
+
+
+def situation_without_clients(known: Knowledge, now: Instant) -> Situation:
+    """Return the situation of all clusters, nodes and jobs, but without the agents that are only clients."""
+    entries = [entry for entry in known.store.entries() if entry.snapshot.known_roles != {Role.CLIENT}]
+    return situation_of_fleet(known, evaluate_agents(known, entries, now), now)
 
 
 def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:

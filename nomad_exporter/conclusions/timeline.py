@@ -1,6 +1,6 @@
-"""Timelines: when the state of an agent or a cluster began, and its worst tone in each minute of the last hour.
+"""Timelines: when a state began, and its worst tone in each minute of the last hour.
 
-A tone says how bad a state is: bad, warn, unknown or ok.
+Agents, clusters, nodes and jobs have timelines. A tone says how bad a state is: bad, warn, unknown or ok.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ START_SECONDS = 60.0
 
 
 LEVELS: Sequence[Tone | None] = (None, *reversed(Tone))
-"""The meaning of the byte of a minute: 0 if nothing was seen, and a higher number for a worse tone."""
+"""The meaning of the byte of a minute: 0 if no tone was seen, and a higher number for a worse tone."""
 
 _NOTHING = bytes(MINUTES)
 
 
 @dataclass(frozen=True, slots=True)
 class Timeline:
-    """The last hour of an agent or a cluster, as far as the exporter saw it.
+    """The last hour of something, as far as the exporter saw it.
 
     A timeline is replaced only when the state or its tone changes. ``minutes`` fills in the time since then.
     """
@@ -38,8 +38,8 @@ class Timeline:
     past: bytes = _NOTHING
     """The hour that ended at ``since``, with one byte for each minute. ``LEVELS`` explains the bytes."""
 
-    def after(self, state: str, tone: Tone, now: Instant) -> Timeline:
-        """Return the timeline after ``state`` was seen at this instant."""
+    def after(self, state: str, tone: Tone | None, now: Instant) -> Timeline:
+        """Return the timeline after ``state`` was seen at this instant. A state such as "stopped" has no tone."""
         if (state, tone) == (self.state, self.tone):
             return self
         if self._is_starting(now):
@@ -63,6 +63,12 @@ class Timeline:
         later_minutes = bytes([level]) * passed
         return (self.past[:-1] + shared_minute + later_minutes)[-MINUTES:]
 
+    def without_unknown(self) -> Timeline:
+        """Return the timeline without a tone in the minutes whose worst tone was unknown."""
+        tone = None if self.tone is Tone.UNKNOWN else self.tone
+        past = self.past.replace(bytes([LEVELS.index(Tone.UNKNOWN)]), bytes(1))
+        return Timeline(self.state, tone, self.since, past)
+
     @property
     def has_known_beginning(self) -> bool:
         """Whether the exporter saw the state begin. If not, the state may be older than the exporter."""
@@ -70,7 +76,7 @@ class Timeline:
 
 
 UNSEEN = Timeline()
-"""The timeline of an agent or a cluster that has not been seen yet."""
+"""The timeline of something that has not been seen yet."""
 
 
 def _minute(at: Instant) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.changes.events import Event
@@ -10,6 +11,7 @@ from nomad_exporter.changes.log import ChangeLog
 from nomad_exporter.conclusions.differences import find_differences
 from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.conclusions.knowledge import Knowledge
+from nomad_exporter.conclusions.region_timelines import next_timelines
 from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.nodes.differences import KnownNodes, compare_nodes
 
@@ -62,7 +64,8 @@ class Watch:
     def _compare(self, known: Knowledge, now: Instant) -> None:
         before = self._state
         fleet = [entry.snapshot for entry in known.store.entries()]
-        self._state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds)
+        state = next_state(before, fleet, known.store.polled_clusters, now, known.thresholds)
+        self._state = replace(state, regions=next_timelines(before.regions, known, now))
         self._log.add(list(find_differences(before, self._state)))
 
         self._nodes, node_events = compare_nodes(self._nodes, known.nodes(now), self._state.clusters)

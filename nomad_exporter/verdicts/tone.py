@@ -1,4 +1,4 @@
-"""Tones: how bad the state of an agent or a cluster is."""
+"""Tones: how bad a state is."""
 
 from __future__ import annotations
 

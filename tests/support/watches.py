@@ -33,5 +33,5 @@ class Watched:
 
     def _knowledge(self) -> Any:
         entries = [SimpleNamespace(snapshot=snapshot) for snapshot in self.snapshots]
-        store = SimpleNamespace(entries=lambda: entries, polled_clusters={"default"})
+        store = SimpleNamespace(entries=lambda: entries, polled_clusters={"default"}, regions=frozenset)
         return SimpleNamespace(store=store, thresholds=THRESHOLDS, nodes=lambda _: self.nodes, jobs=lambda _: self.jobs)

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import About, Problem, Since, as_read
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.jobs.judge.all_jobs import is_selected
+from nomad_exporter.jobs.judge.all_jobs import is_selected, named_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap
 from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import Remedy, nomad_command
-
-_WILDCARD = re.compile(r"[*?[]")
 
 _DETAILS: Mapping[JobState, str] = {
     JobState.STOPPED: "somebody has stopped it.",
@@ -41,21 +38,17 @@ def problems_of_critical_jobs(situation: Situation) -> Iterator[Problem]:
     is_all_read = all(gap.reason is GapReason.NOT_MONITORED for gap in gaps)
     first_entry, first_jobs = read[0]
 
-    for key in _named_jobs(first_jobs.critical):
+    for key in named_jobs(first_jobs.critical):
         about = About(job_key=key, is_muted=is_selected(key, first_jobs.muted))
         found = [(entry, jobs.by_key[key]) for entry, jobs in read if key in jobs.by_key]
         if not found and is_all_read:
             missing = _problem(first_entry.region, about, key, _MISSING, since=None)
             yield from as_read(missing, [entry for entry, _ in read], situation.now)
         for entry, judged in found:
-            details = _DETAILS.get(judged.verdict.state)
-            if details:
+            if judged.is_stopped_by_mistake:
+                details = _DETAILS[judged.verdict.state]
                 stopped = _problem(entry.region, about._replace(job=judged), key, details, _stopped_since(judged))
                 yield from as_read(stopped, [entry], situation.now)
-
-
-def _named_jobs(patterns: Iterable[str]) -> list[JobKey]:
-    return [JobKey(*pattern.split("/", 1)) for pattern in patterns if not _WILDCARD.search(pattern)]
 
 
 def _stopped_since(judged: JudgedJob) -> Since:

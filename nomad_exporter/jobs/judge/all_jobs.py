@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import fields, replace
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from typing import NamedTuple
 
 from nomad_exporter.jobs.judge.one_job import judge_job
@@ -14,6 +16,8 @@ from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs, tally_jobs, tally_namespaces
 from nomad_exporter.jobs.read.check_results import NO_CHECKS, JobChecks
 from nomad_exporter.jobs.read.model import JobKey, Jobs
+
+_WILDCARD = re.compile(r"[*?[]")
 
 
 class _Patterns(NamedTuple):
@@ -69,6 +73,12 @@ def is_selected(key: JobKey, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(str(key), pattern) for pattern in patterns)
 
 
+@lru_cache(maxsize=1)  # Each job is looked up in the same patterns.
+def named_jobs(patterns: tuple[str, ...]) -> Collection[JobKey]:
+    """Return the jobs that these shell patterns name without a wildcard, in the order of the patterns."""
+    return dict.fromkeys(JobKey(*pattern.split("/", 1)) for pattern in patterns if not _WILDCARD.search(pattern))
+
+
 def _checks_of(jobs: Jobs, key: JobKey) -> JobChecks:
     return jobs.checks.by_job.get(key, NO_CHECKS)
 
@@ -83,6 +93,7 @@ def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_f
         verdict=verdict,
         checks=checks,
         is_critical=is_selected(job.key, patterns.critical),
+        is_required=key in named_jobs(patterns.critical),
         is_muted=is_selected(job.key, patterns.muted),
         since=now,
         is_since_first_read=is_first_read,
@@ -94,7 +105,8 @@ def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_f
 def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
     has_same_facts = (new.job, new.checks, new.verdict) == (old.job, old.checks, old.verdict)
-    if has_same_facts and (new.is_critical, new.is_muted) == (old.is_critical, old.is_muted):
+    has_same_rank = (new.is_critical, new.is_required, new.is_muted) == (old.is_critical, old.is_required, old.is_muted)
+    if has_same_facts and has_same_rank:
         return old
     conditions = {old.verdict.condition, new.verdict.condition}
     if len(conditions) > 1 and conditions != RUNS_NOWHERE:

@@ -84,6 +84,8 @@ class JudgedJob:
     checks: JobChecks = NO_CHECKS
     is_critical: bool = False
     """Whether ``--verdict.critical-jobs`` selects the job."""
+    is_required: bool = False
+    """Whether ``--verdict.critical-jobs`` names the job without a wildcard, so that the job is meant to run."""
     is_muted: bool = False
     """Whether ``--verdict.muted-jobs`` selects the job."""
     since: float
@@ -101,6 +103,11 @@ class JudgedJob:
     """Whether the job was down just before it got its present condition."""
     has_stayed_down: bool = False
     """Whether the job runs nowhere, and has been down for long enough that a start does not end the outage."""
+
+    @property
+    def is_stopped_by_mistake(self) -> bool:
+        """Whether the job is meant to run, but is stopped or scaled to 0."""
+        return self.is_required and self.verdict.state in (JobState.STOPPED, JobState.SCALED_TO_ZERO)
 
     @property
     def message(self) -> str:
