@@ -1,54 +1,58 @@
-"""Take the README's picture: the status page while a simulated cluster has a dead server and a broken job."""
+"""Take the README's picture: the status page of a simulated cluster that has a dead server and a broken job.
+
+The cluster runs in simulated time, so that the strips show a whole hour.
+"""
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
-from playwright.sync_api import Page
-
+from nomad_sim.options import Options
+from tests.simulation.incidents.demo import SimulatedDemo
 from tests.support.browser import browser
-from tests.support.demo import running_demo
-from tests.support.waiting import eventually
+from tests.support.html_pages import BROWSER
 
 PICTURE = Path(__file__).parent.parent / "docs" / "status.png"
 
 WIDTH = 1280
 
-SECONDS = 60.0
-"""Timeout until the status page shows what the picture needs."""
+EVENTS = (
+    (20, "jobs", "crash-one"),
+    (5, "jobs", "repair"),
+    (30, "s2", "kill"),
+    (2, "jobs", "crash-all"),
+)
+"""The minutes until each fault, and whom the fault hits."""
 
-EXPECTED = ("Nomad has given up", "nomad job promote", "1 not live", "would_lose_quorum")
-"""What the status page says once the exporter has noticed all faults."""
+LAST_MINUTES = 4
 
 FONT = "body { font-family: Cantarell, system-ui, sans-serif; }"
 """What system-ui is on a Linux desktop (Debian: fonts-cantarell), and not on a server."""
 
 
 def main() -> None:
-    """Break a job, deploy a canary, kill a follower, and save the picture."""
-    with running_demo() as demo, browser() as chromium:
-        page = chromium.new_page(viewport={"width": WIDTH, "height": 800}, bypass_csp=True)
-        page.goto(f"{demo.exporter}/?refresh=off")
-        _wait_for(page, "5 of 5 agents ready", "5 running")
-        follower = next(name for name, fields in demo.agents().items() if "follower" in fields)
-        demo.do("jobs", "crash-all").raise_for_status()
-        demo.do("jobs", "deploy-canary").raise_for_status()
-        demo.do(follower, "kill").raise_for_status()
-        _wait_for(page, *EXPECTED)
+    """Save the picture, which ends with the table of jobs."""
+    html = _page_after_events()
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": WIDTH, "height": 800})
+        page.set_content(html)
         page.add_style_tag(content=FONT)
-        bottom = page.get_by_role("table", name="Agents").evaluate("table => table.getBoundingClientRect().bottom")
-        page.screenshot(path=PICTURE, full_page=True, clip={"x": 0, "y": 0, "width": WIDTH, "height": bottom})
+        bottom = page.get_by_role("table", name="Jobs").evaluate("table => table.getBoundingClientRect().bottom")
+        page.screenshot(path=PICTURE, full_page=True, clip={"x": 0, "y": 0, "width": WIDTH, "height": bottom + 8})
 
 
-def _wait_for(page: Page, *texts: str) -> None:
-    """Reload the status page until it shows all ``texts`` at once."""
-
-    def has_all_texts() -> bool:
-        page.reload()
-        shown = page.inner_text("main")
-        return all(text in shown for text in texts)
-
-    eventually(has_all_texts, SECONDS)
+def _page_after_events() -> str:
+    with TemporaryDirectory() as folder:
+        demo = SimulatedDemo(Options(clients=4, interval=15), Path(folder), start=time.time() - 3600)
+        for minutes, name, fault in EVENTS:
+            demo.pass_time(60 * minutes)
+            demo.do(name, fault)
+        demo.pass_time(60 * LAST_MINUTES)
+        _, html = demo.get("/?refresh=off", accept=BROWSER)
+        demo.stop()
+    return html
 
 
 if __name__ == "__main__":

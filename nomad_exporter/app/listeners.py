@@ -21,7 +21,7 @@ from nomad_exporter.server.protocol import limited_protocol
 from nomad_exporter.server.uvicorn import Listener
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
-from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES, build_routes
+from nomad_exporter.web.routes import PROBE_ROUTES, build_routes
 from nomad_exporter.web.site import Site
 
 PROBE_SHARE = 1 / 3
@@ -33,8 +33,8 @@ GetSite = Callable[[], Site]
 
 def check_telemetry_path(config: ServerConfig) -> None:
     """Raise ConfigError if the path of the metrics is already the path of another route."""
-    other_paths = {route.path for route in ROUTES} - {"/", "/metrics"}
-    if config.telemetry_path in other_paths:
+    paths = [route.path for route in build_routes(config.telemetry_path)]
+    if paths.count(config.telemetry_path) > 1:
         raise ConfigError("telemetry_path", f"must not be the path of another page (got {config.telemetry_path!r})")
 
 

@@ -18,6 +18,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureRow
 from nomad_exporter.server.http import HTTPError, Request, Response, text
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
+from nomad_exporter.web.selection import first_value
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import accepts_html, render_html
 
@@ -73,7 +74,7 @@ def _selected_alert(request: Request) -> str:
 
     The case of the name is ignored. Raises HTTPError for an unknown alert.
     """
-    name = request.query_params.get("alert", [""])[0]
+    name = first_value(request, "alert")
     if not name:
         return ""
     alerts = {alert.lower(): alert for alert in _runbooks_by_alert()}

@@ -33,9 +33,9 @@ class Route:
     has_strict_query: bool = False
     """Whether to reject a query that tries to select an agent with a wrong parameter, such as ``?target``."""
     title: str = ""
-    """The text of the route's link at the top of the status page. If empty, there is no such link."""
+    """The text of the route's link at the foot of the status page. If empty, there is no such link."""
     is_per_agent: bool = False
-    """Whether the status page of a single agent links to the route."""
+    """Whether the route takes ``?agent``, so that the page of a machine links to it."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
     ends_rests: bool = False

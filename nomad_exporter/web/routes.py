@@ -15,6 +15,7 @@ from nomad_exporter.web.route import Route
 from nomad_exporter.web.scrape import scrape, scrape_key
 from nomad_exporter.web.sd import service_discovery
 from nomad_exporter.web.selection import has_several_agents, is_about_several_agents
+from nomad_exporter.web.status.lists import job_list, machine_list, search
 from nomad_exporter.web.status.page import status
 
 # The names of the lanes (see ``Route.lane``).
@@ -24,6 +25,14 @@ VERDICTS = "verdicts"
 PAGES = "pages"
 
 _BRIDGE_SUMMARY = "the health bridge: the agent's cached answer to /v1/agent/health"
+
+_PAGES = {
+    "/": (status, "the status page: HTML for browsers, text for curl; with ?agent or ?job, the page of one of them"),
+    "/jobs": (job_list, "all jobs, for people"),
+    "/machines": (machine_list, "all servers and clients, for people"),
+    "/search": (search, "the jobs and machines that match ?q, for people"),
+}
+"""The handler and the summary of each part of the status page."""
 
 _METRICS = Route(
     path="/metrics",
@@ -42,11 +51,12 @@ _verdict = partial(_probe, is_per_agent=True, lane=VERDICTS)
 _bridge = partial(_probe, handler=bridge, summary=_BRIDGE_SUMMARY, ends_rests=True)
 
 _LINKED = (
-    _bridge(path="/health", is_per_agent=True),
+    _bridge(path="/health", title="Health bridge", is_per_agent=True),
     _verdict(
         path="/health/live",
         handler=partial(verdict, Question.LIVE),
         summary="the verdict live",
+        title="Live",
         ends_rests=True,
         is_slow=is_about_several_agents,
     ),
@@ -54,6 +64,7 @@ _LINKED = (
         path="/health/ready",
         handler=partial(verdict, Question.READY),
         summary="the verdict ready",
+        title="Ready",
         ends_rests=True,
         has_strict_query=True,
         is_slow=is_about_several_agents,
@@ -62,6 +73,7 @@ _LINKED = (
         path="/health/quorum",
         handler=quorum,
         summary="the verdict quorum: whether a server is safe to stop, or whether each cluster can lose a voter",
+        title="Safe to stop",
         has_strict_query=True,
         is_slow=has_several_agents,
     ),
@@ -69,14 +81,14 @@ _LINKED = (
         path="/health/jobs",
         handler=jobs,
         summary="whether the jobs run as they should; ?job, ?namespace, ?cluster and ?region select",
-        title="Jobs",
+        title="Verdict on jobs",
     ),
     Route(
         path="/sd",
         handler=service_discovery,
         summary="Prometheus' service discovery of the agents' own telemetry; ?role and ?cluster select",
         lane=VERDICTS,
-        title="Targets",
+        title="Scrape targets",
     ),
     _probe(
         path="/-/healthy",
@@ -95,14 +107,12 @@ _LINKED = (
         handler=reasons,
         summary="what each reason means, and what to do about it",
         lane=PAGES,
-        title="Reasons",
     ),
     Route(
         path="/runbooks",
         handler=runbooks,
         summary="what to do about each alert; with ?alert, about one",
         lane=PAGES,
-        title="Runbooks",
     ),
 )
 """The routes to which the status page links, apart from the metrics."""
@@ -119,17 +129,17 @@ _UNLINKED = (
 
 
 def build_routes(metrics_path: str = _METRICS.path) -> tuple[Route, ...]:
-    """Return all routes, with the metrics at ``metrics_path``. Metrics at ``/`` replace the status page."""
+    """Return all routes, with the metrics at ``metrics_path``.
+
+    The metrics replace a part of the status page that has the same path. At ``/``, they replace all its parts.
+    """
     linked = (replace(_METRICS, path=metrics_path), *_LINKED)
-    if metrics_path == "/":
-        return (*linked, *_UNLINKED)
-    status_page = Route(
-        path="/",
-        handler=partial(status, linked),
-        summary="the status page: HTML for browsers, text for curl",
-        lane=PAGES,
-    )
-    return (status_page, *linked, *_UNLINKED)
+    pages = [
+        Route(path=path, handler=partial(handler, linked), summary=summary, lane=PAGES)
+        for path, (handler, summary) in _PAGES.items()
+        if metrics_path not in ("/", path)
+    ]
+    return (*pages, *linked, *_UNLINKED)
 
 
 ROUTES = build_routes()

@@ -105,6 +105,11 @@ def require_clusters(site: Site, names: Iterable[str]) -> None:
             raise HTTPError(404, f"unknown cluster {name!r} (known: {list_known(known)})")
 
 
+def first_value(request: Request, name: str) -> str:
+    """Return the first value of a parameter, or an empty text if the request has none."""
+    return request.query_params.get(name, [""])[0]
+
+
 def enum_parameter(kind: type[_E], name: str, parameters: Mapping[str, Sequence[str]]) -> frozenset[_E]:
     """Return the values of the parameter ``name``. Raises HTTPError for a value that is not a member of ``kind``."""
     values = parameters.get(name, [])

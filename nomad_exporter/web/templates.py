@@ -25,13 +25,13 @@ def accepts_html(request: Request) -> bool:
 
 def render_html(template: str, **values: Any) -> Response:
     """Render a template into a response. All ``values`` are escaped."""
-    page = _environment().get_template(template).render(style=_style(), version=__version__, **values)
-    return Response(200, page.encode(), HTML, _security_headers(_style()))
+    page = _environment().get_template(template).render(version=__version__, **values)
+    return Response(200, page.encode(), HTML, _security_headers())
 
 
 @cache
-def _style() -> str:
-    return files(__package__).joinpath("templates", "page.css").read_text()
+def _read(name: str) -> str:
+    return files(__package__).joinpath("templates", name).read_text(encoding="utf-8")
 
 
 @cache
@@ -48,7 +48,9 @@ def _environment() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.globals["recovery_guide"] = OUTAGE_RECOVERY_GUIDE
+    environment.globals.update(
+        recovery_guide=OUTAGE_RECOVERY_GUIDE, style=_read("page.css"), script=_read("refresh.js")
+    )
     return environment
 
 
@@ -58,11 +60,15 @@ def _finalize(value: object) -> object:
 
 
 @cache
-def _security_headers(style: str) -> Mapping[str, str]:
-    """Return the headers that allow this inline style sheet, and forbid scripts, external resources and framing."""
-    digest = base64.b64encode(hashlib.sha256(style.encode()).digest()).decode()
+def _security_headers() -> Mapping[str, str]:
+    """Return the headers that allow only the page's own style sheet and script, and no other site and no framing."""
     policy = (
-        f"default-src 'none'; style-src 'sha256-{digest}'; img-src data:; form-action 'none'; base-uri 'none'; "
-        "frame-ancestors 'none'"
+        f"default-src 'none'; style-src {_hash_source('page.css')}; script-src {_hash_source('refresh.js')}; "
+        "img-src data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     )
     return {"Content-Security-Policy": policy, "Referrer-Policy": "no-referrer"}
+
+
+def _hash_source(name: str) -> str:
+    digest = hashlib.sha256(_read(name).encode()).digest()
+    return f"'sha256-{base64.b64encode(digest).decode()}'"

@@ -156,6 +156,7 @@ def reload(fleet: Fleet) -> None:
 TASKS: Mapping[str, Callable[[Fleet], None]] = {
     "metrics": partial(open_page, "/metrics"),
     "status page": partial(open_page, "/?all=1", accept="text/html"),
+    "search": partial(open_page, "/search?q=1", accept="text/html"),
     "targets for Prometheus": partial(open_page, "/sd"),
     "status as text": partial(open_page, "/"),
     **{path: partial(open_page, path) for path in ("/health/live", "/health/ready", "/health/quorum")},

@@ -80,9 +80,9 @@ def simulated_runtime(
     return runtime_on(loop, transport, datacenter.history.chance)
 
 
-def respond(exporter: Exporter, loop: Loop, target: str) -> Response:
+def respond(exporter: Exporter, loop: Loop, target: str, **headers: str) -> Response:
     """Return the exporter's response to a GET request for a path and a query, at the present time of ``loop``."""
-    request = get(target)
+    request = get(target, **headers)
     try:
         response = _HANDLERS[request.path](exporter.site, request, loop.clock())
     except HTTPError as error:

@@ -103,10 +103,10 @@ CLIENT_IS_READY = ready(client(), AT, THRESHOLDS).message
 CAN_LOSE_A_VOTER = cluster_verdict(_state_of(_SERVERS)).message
 """The message about a cluster of three healthy voters."""
 
-WORKS = overview_of(_SERVERS).headline
-NO_KNOWN_LEADER = overview_of({name: leaderless(each) for name, each in _SERVERS.items()}).headline
+WORKS = overview_of(_SERVERS).headline.main
+NO_KNOWN_LEADER = overview_of({name: leaderless(each) for name, each in _SERVERS.items()}).headline.main
 
-JOBS_NOT_MONITORED = overview_of(jobs=[gap(GapReason.NOT_MONITORED)]).headline.removeprefix(f"{WORKS}; ")
+[JOBS_NOT_MONITORED] = overview_of(jobs=[gap(GapReason.NOT_MONITORED)]).headline.remarks
 GIVEN_UP = judge_job(given_up(), NOW.wall).explanation
 """The explanation in the verdict about a service that is dead."""
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
-from playwright.sync_api import Browser, Locator
+from playwright.sync_api import Browser, Locator, expect
 
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.read.model import Capability
@@ -20,7 +21,7 @@ from tests.support.exporter import running
 from tests.support.node_lists import down, node, site_with_nodes, with_docker_down
 from tests.support.pages import NOW, get
 from tests.support.region_jobs import deploying, gap, given_up, read, service, site_with, unread
-from tests.support.waiting import eventually
+from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.full
 
@@ -55,50 +56,36 @@ def labels(row: Locator) -> list[str]:
     return [content.strip('"') for content in contents]
 
 
-def assert_one_cell_per_line(table: Locator) -> None:
-    cells = boxes(table.locator("th:visible, td:visible"))
-    assert len(cells) > 1
-    for cell, following in pairwise(cells):
-        assert cell["bottom"] <= following["top"]
-
-
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "light"), (TABLET, "light"), (NARROW, "dark")])
-@pytest.mark.parametrize("path", ["/", "/?agent=s1", "/reasons", "/runbooks"])
+@pytest.mark.parametrize("path", ["/", "/?agent=s1", "/?job=api", "/machines", "/reasons", "/runbooks"])
 def test_page_is_accessible_fits_and_asks_for_nothing(
     demo: Demo, chromium: Browser, path: str, width: int, scheme: ColorScheme
 ) -> None:
     url = f"{demo.exporter}{path}"
     with opened(chromium, url, width, scheme) as page:
         assert page.accessibility_problems() == []
-        assert (page.requests, page.console) == ([url], [])
+        assert (set(page.requests), page.console) == ({url}, [])
         assert page.width <= width
 
 
-def test_phone_shows_the_headline_before_any_link(demo: Demo, chromium: Browser) -> None:
+def test_first_screen_of_a_phone_has_the_headline_the_tiles_and_the_first_problem(
+    demo: Demo, chromium: Browser
+) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
-        [headline] = boxes(page.page.get_by_role("heading", level=1))
+        parts = [boxes(page.page.locator(selector))[0] for selector in ("h1", ".tiles", ".problem h3")]
 
-        assert headline["bottom"] <= min(link["top"] for link in boxes(page.page.get_by_role("link")))
-        assert page.page.get_by_role("link", name="Runbooks").is_visible()
+        assert [part["top"] for part in parts] == sorted(part["top"] for part in parts)
+        assert parts[-1]["bottom"] <= 640
 
 
-@pytest.mark.parametrize("name", ["Clusters", "Agents", "Recent changes"])
-def test_phone_separates_and_labels_the_cells(demo: Demo, chromium: Browser, name: str) -> None:
+@pytest.mark.parametrize("name", ["Clusters", "Jobs", "Machines", "Recent changes"])
+def test_phone_lets_no_cells_overlap(demo: Demo, chromium: Browser, name: str) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off", NARROW) as page:
-        table = page.page.get_by_role("table", name=name)
+        cells = boxes(page.page.get_by_role("table", name=name).locator("th:visible, td:visible"))
 
-        assert_one_cell_per_line(table)
-        assert "none" not in labels(table.locator("tr:has(th[scope=row])"))
-
-
-def test_phone_separates_the_cells_of_jobs_and_nodes(chromium: Browser, tmp_path: Path) -> None:
-    sites = {"Jobs": site_with(read(given_up("shop/payments"))), "Nodes": site_with_nodes(down("c1"))}
-    for name, site in sites.items():
-        file = tmp_path / f"{name}.html"
-        file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
-
-        with opened(chromium, file.as_uri(), NARROW) as page:
-            assert_one_cell_per_line(page.page.get_by_role("table", name="Problems"))
+    assert len(cells) > 1
+    for cell, following in pairwise(cells):
+        assert cell["bottom"] <= following["top"] or cell["right"] <= following["left"]
 
 
 def test_phone_keeps_the_headers_of_the_table_of_alerts(demo: Demo, chromium: Browser) -> None:
@@ -116,17 +103,9 @@ def test_table_of_alerts_keeps_each_name_on_one_line(demo: Demo, chromium: Brows
         assert set(names.evaluate_all("all => all.map(name => name.getClientRects().length)")) == {1}
 
 
-def test_filters_are_below_the_heading_of_the_agents(demo: Demo, chromium: Browser) -> None:
-    with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
-        [heading] = boxes(page.page.get_by_role("heading", name="Agents", exact=True))
-        [states] = boxes(page.page.get_by_role("navigation", name="State"))
-
-        assert heading["bottom"] <= states["top"]
-
-
 def test_remedy_links_the_recovery_guide(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/?refresh=off") as page:
-        link = page.page.get_by_role("table", name="Problems").get_by_role("link", name=OUTAGE_RECOVERY_GUIDE)
+        link = page.page.get_by_role("region", name="Problems").get_by_role("link", name=OUTAGE_RECOVERY_GUIDE)
 
         assert link.get_attribute("href") == OUTAGE_RECOVERY_GUIDE
 
@@ -134,12 +113,12 @@ def test_remedy_links_the_recovery_guide(demo: Demo, chromium: Browser) -> None:
 def test_last_hour_has_a_text_alternative(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/?agent=s1") as page:
         [strip] = page.page.get_by_role("img").all()
-        assert "Last hour: not live" in (strip.text_content() or "")
+        assert "Last hour: down" in (strip.text_content() or "")
 
 
 def test_reader_follows_the_reason_to_its_remedy(demo: Demo, chromium: Browser) -> None:
     with opened(chromium, f"{demo.exporter}/") as page:
-        page.page.get_by_role("link", name="quorum_lost").first.click()
+        page.page.get_by_role("link", name="quorum lost").first.click()
 
         assert page.page.url.endswith("/reasons#quorum_lost")
         assert page.page.locator(":target + dd + dd a").get_attribute("href") == OUTAGE_RECOVERY_GUIDE
@@ -152,14 +131,36 @@ def test_link_of_an_alert_opens_its_runbook(demo: Demo, chromium: Browser, ancho
         assert page.page.evaluate("document.querySelector(':target').getBoundingClientRect().top") < 100
 
 
-def test_reader_selects_agents(demo: Demo, chromium: Browser) -> None:
-    with opened(chromium, f"{demo.exporter}/") as page:
-        agents = page.page.get_by_role("table", name="Agents").locator("tbody th[scope=row]")
-        assert sorted(agents.all_inner_texts()) == ["c1", "c2", "s1", "s2", "s3"]
+def test_reader_without_javascript_finds_a_job_and_the_clients(demo: Demo, chromium: Browser) -> None:
+    with chromium.new_context(java_script_enabled=False) as context:
+        page = context.new_page()
+        page.goto(f"{demo.exporter}/")
+        page.get_by_role("link", name="Clients").click()
+        assert page.locator("tbody th").all_inner_texts() == ["c1", "c2"]
 
-        page.page.get_by_role("link", name="clients").click()
+        page.get_by_role("searchbox").fill("PAY")
+        page.get_by_role("button", name="Search").click()
+        page.get_by_role("link", name="payments").click()
 
-        assert agents.all_inner_texts() == ["c1", "c2"]
+        assert page.get_by_role("heading", level=1).inner_text() == "shop/payments"
+
+
+def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, chromium: Browser) -> None:
+    url = f"{demo.exporter}/?refresh=1"
+    with opened(chromium, url) as opened_page:
+        page = opened_page.page
+        page.get_by_role("searchbox").fill("half a wor")
+        page.locator("summary").click()
+        shown_at = page.locator(".updated time").inner_text()
+        expect(page.locator(".updated time")).not_to_have_text(shown_at, timeout=PATIENCE * 1000)
+        assert page.locator("details").get_attribute("open") is not None
+
+        page.route(url, lambda route: route.abort())
+        expect(page.get_by_role("alert")).to_contain_text("The exporter does not respond", timeout=PATIENCE * 1000)
+        page.unroute(url)
+        expect(page.get_by_role("alert")).to_have_count(0, timeout=PATIENCE * 1000)
+
+        assert page.get_by_role("searchbox").input_value() == "half a wor"
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
@@ -196,19 +197,20 @@ def test_name_with_markup_stays_text(chromium: Browser, tmp_path: Path) -> None:
     file = tmp_path / "agents.yml"
     file.write_text(f'agents: [{{name: "{MARKUP}", address: "http://127.0.0.1:1"}}]')
     with running("--config.file", str(file)) as exporter, opened(chromium, f"{exporter.url}/") as page:
-        assert page.page.get_by_role("link", name=MARKUP).count() == 1
+        assert page.page.get_by_role("table", name="Machines").get_by_role("link", name=MARKUP).count() == 1
         assert (page.requests, page.console) == ([f"{exporter.url}/"], [])
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(WIDE, "dark"), (NARROW, "light")])
+@pytest.mark.parametrize("target", ["/?refresh=off", f"/?refresh=off&job={quote(MARKUP)}"])
 def test_broken_jobs_with_odd_ids_are_accessible_and_fit(
-    chromium: Browser, tmp_path: Path, width: int, scheme: ColorScheme
+    chromium: Browser, tmp_path: Path, target: str, width: int, scheme: ColorScheme
 ) -> None:
     jobs = [given_up(f"shop/{MARKUP}"), service("shop/" + "x" * 300, running=1), deploying(), unread("shop/שלום")]
     east = read(*jobs, namespaces={"shop": frozenset(Capability)})
     site = site_with(east, gap(GapReason.OUTDATED, RegionKey("default", "west")))
     file = tmp_path / "status.html"
-    file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
+    file.write_bytes(status((), site, get(target, accept="text/html"), NOW).body)
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
         assert MARKUP in page.page.get_by_role("heading", level=1).inner_text()
@@ -223,10 +225,10 @@ def test_nodes_with_odd_names_are_accessible_and_fit(
 ) -> None:
     site = site_with_nodes(down(MARKUP), with_docker_down("x" * 200), node("שלום", eligible=False, pool="p" * 120))
     file = tmp_path / "status.html"
-    file.write_bytes(status((), site, get("/", accept="text/html"), NOW).body)
+    file.write_bytes(status((), site, get("/?refresh=off", accept="text/html"), NOW).body)
 
     with opened(chromium, file.as_uri(), width, scheme) as page:
-        assert MARKUP in page.page.get_by_role("table", name="Problems").inner_text()
+        assert MARKUP in page.page.get_by_role("region", name="Problems").inner_text()
         assert page.accessibility_problems() == []
         assert (page.requests, page.console) == ([file.as_uri()], [])
         assert page.width <= width

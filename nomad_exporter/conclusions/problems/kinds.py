@@ -61,14 +61,14 @@ class Kind(Enum):
     NOT_DISCOVERED = KindRow(_UNKNOWN, "the agents of {regions} are not discovered")
     # The agent is a server, or its role is not known.
     AGENT_SILENT = KindRow(_WARNING, "{names} does not respond{place}", "{names} do not respond{place}")
-    NODE_LOST = KindRow(_WARNING, "node {names} is lost{place}", "{count} nodes are lost{place}")
+    NODE_LOST = KindRow(_WARNING, "client {names} is lost{place}", "{count} clients are lost{place}")
     NODE_DISCONNECTED = KindRow(
-        _WARNING, "node {names} is disconnected{place}", "{count} nodes are disconnected{place}"
+        _WARNING, "client {names} is disconnected{place}", "{count} clients are disconnected{place}"
     )
     CLIENT_SILENT = KindRow(_WARNING, "client {names} does not respond{place}", "{count} clients do not respond{place}")
     AGENT_NOT_READY = KindRow(_WARNING, "{names} is not ready{place}", "{names} are not ready{place}")
     DRIVER_UNHEALTHY = KindRow(
-        _WARNING, "node {names} has an unhealthy driver{place}", "{count} nodes have an unhealthy driver{place}"
+        _WARNING, "client {names} has an unhealthy driver{place}", "{count} clients have an unhealthy driver{place}"
     )
     CLIENT_UNREACHABLE = KindRow(
         _WARNING, "the exporter cannot reach client {names}{place}", "the exporter cannot reach {count} clients{place}"
@@ -77,7 +77,7 @@ class Kind(Enum):
         _UNKNOWN, "the state of {names} is unknown{place}", "the state of {count} agents is unknown{place}"
     )
     NODE_UNKNOWN = KindRow(
-        _UNKNOWN, "node {names} has an unknown status{place}", "{count} nodes have an unknown status{place}"
+        _UNKNOWN, "client {names} has an unknown status{place}", "{count} clients have an unknown status{place}"
     )
 
     SCHEDULING_STALLED = KindRow(_WARNING, "work waits for the scheduler of {regions}")
@@ -122,8 +122,8 @@ class Kind(Enum):
     )
     JOB_ROLLED_BACK = KindRow(_NOTICE, "job {names} was rolled back{place}", "{count} jobs were rolled back{place}")
     JOB_DEPLOYING = KindRow(_NOTICE, "job {names} is being deployed{place}", "{count} jobs are being deployed{place}")
-    NODE_INELIGIBLE = KindRow(_NOTICE, "node {names} is ineligible{place}", "{count} nodes are ineligible{place}")
-    NODE_DRAINING = KindRow(_NOTICE, "node {names} is draining{place}", "{count} nodes are draining{place}")
+    NODE_INELIGIBLE = KindRow(_NOTICE, "client {names} is ineligible{place}", "{count} clients are ineligible{place}")
+    NODE_DRAINING = KindRow(_NOTICE, "client {names} is draining{place}", "{count} clients are draining{place}")
 
     NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
     JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")

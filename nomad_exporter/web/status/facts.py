@@ -1,4 +1,4 @@
-"""The facts about an agent that the status page shows if this is the only agent on the page."""
+"""The facts about a machine, which the status page shows if this is the only machine or the only agent on it."""
 
 from __future__ import annotations
 
@@ -7,12 +7,51 @@ from collections.abc import Mapping
 from nomad_exporter.agents.replication import stored_index
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.nodes.judge.texts import describe_node
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.verdicts.evaluate import Evaluation
 from nomad_exporter.verdicts.ready import apply_lag
 from nomad_exporter.verdicts.verdict import humanize
+from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.machines import ListedNode, Machine
 from nomad_exporter.web.status.names import cluster_name
 from nomad_exporter.web.status.times import age_text, span_text, time_text
+
+
+def machine_facts(site: Site, machine: Machine, now: Instant) -> Mapping[str, str]:
+    """Return the known facts about a machine, by label."""
+    if machine.agent:
+        facts = dict(agent_facts(machine.agent.snapshot, _find_leader(site, machine.agent), now))
+    else:
+        facts = {"Agent": "The exporter does not poll this client, and knows only what the servers report."}
+    if machine.node:
+        facts = {**facts, **_node_facts(machine.node)}
+    return facts
+
+
+def _find_leader(site: Site, evaluation: Evaluation) -> Snapshot | None:
+    """Return the leader of an agent's region, or None if the leader is unknown or not monitored."""
+    quorum = evaluation.quorum_state
+    if quorum is None or quorum.elected is None:
+        return None
+    entry = site.store.get(quorum.elected.agent, evaluation.snapshot.agent.cluster)
+    return entry.snapshot if entry else None
+
+
+def _node_facts(listed: ListedNode) -> Mapping[str, str]:
+    judged = listed.judged
+    node = judged.node
+    drivers = [driver.name if driver.is_healthy else f"{driver.name} (unhealthy)" for driver in judged.drivers]
+    facts = {
+        "Node, out of date" if listed.is_outdated else "Node": describe_node(judged),
+        "Node ID": node.id,
+        "Datacenter": node.datacenter,
+        "Node pool": node.pool,
+        "Node class": node.node_class,
+        "Task drivers": ", ".join(drivers),
+    }
+    return {label: text for label, text in facts.items() if text}
 
 
 def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Mapping[str, str]:
@@ -39,6 +78,8 @@ def agent_facts(snapshot: Snapshot, leader: Snapshot | None, now: Instant) -> Ma
     if snapshot.token:
         facts["Exporter's token"] = _expiry(snapshot.token.expires, now)
     facts["Newest answers"] = _newest_answers(snapshot, now)
+    if snapshot.rest:
+        facts["Polls"] = "less often than usual, because it is a healthy client of a large fleet"
     return {label: text for label, text in facts.items() if text}
 
 

@@ -1,16 +1,15 @@
-"""The headline of the status page, and the titles of problems: what an operator must know first, in one line."""
+"""The headline of the status page, and the titles of problems: what an operator must know first."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.web.status.names import region_name
-
-MAX_CLAUSES = 2
-"""How many kinds of problems the headline names. The other problems are only counted."""
 
 MAX_NAMES = 3
 """How many agents, nodes or jobs a title names. The others are only counted."""
@@ -19,32 +18,46 @@ MAX_NAME_LENGTH = 60
 """The maximum length of the name of an agent, a node or a job in a title."""
 
 
-def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: bool) -> str:
-    """Return the worst of the ``problems`` with their causes, or else ``if_fine``. End with what is not monitored."""
-    clauses: list[str] = []
-    unnamed = [problem for problem in problems if problem.severity is not Severity.NOTICE]
-    while unnamed and len(clauses) < MAX_CLAUSES:
-        alike = [problem for problem in unnamed if problem.kind is unnamed[0].kind]
-        causes = _causes_of(alike, problems)
-        titles = [
-            title(part, has_several_regions=has_several_regions, is_first=not clauses and part is alike)
-            for part in (alike, causes)
-            if part
-        ]
-        clauses.append(": ".join(titles))
-        named = {*alike, *causes}
-        unnamed = [problem for problem in unnamed if named.isdisjoint(problem.with_causes())]
-    others = sum(problem.cause is None for problem in unnamed)  # An effect counts with its cause.
-    if others:
-        clauses.append(format_count(others, "more problem"))
-    if not clauses:
-        clauses.append(if_fine)
+class Headline(NamedTuple):
+    """The worst problem, and what a reader must know beside it. All parts but the first are clauses in lower case."""
 
-    for kind in NOT_MONITORED:
-        gaps = [problem for problem in problems if problem.kind is kind]
-        if gaps:
-            clauses.append(title(gaps, has_several_regions=has_several_regions, is_first=False))
-    return "; ".join(clauses)
+    main: str
+    cause: str = ""
+    remarks: Sequence[str] = ()
+    """How many other problems there are, and what is not monitored."""
+
+    def __str__(self) -> str:
+        first = f"{self.main}: {self.cause}" if self.cause else self.main
+        return "; ".join([first, *self.remarks])
+
+
+def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: bool) -> Headline:
+    """Return the worst kind of the ``problems`` with its cause, or else ``if_fine``."""
+
+    def clause(alike: Sequence[Problem]) -> str:
+        return title(alike, has_several_regions=has_several_regions, is_first=False) if alike else ""
+
+    gaps = [[problem for problem in problems if problem.kind is kind] for kind in NOT_MONITORED]
+    remarks = [clause(gap) for gap in gaps if gap]
+    faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
+    if not faults:
+        return Headline(if_fine, remarks=remarks)
+
+    worst = [problem for problem in faults if problem.kind is faults[0].kind]
+    causes = _causes_of(worst, problems)
+    named = {problem.key for problem in (*worst, *causes)}
+    # An effect counts with its cause.
+    others = sum(problem.cause is None and problem.key not in named for problem in faults)
+    if others:
+        remarks.insert(0, format_count(others, "more problem"))
+    cause = clause(causes) or _cause_within_job(worst)
+    return Headline(title(worst, has_several_regions=has_several_regions), cause, remarks)
+
+
+def _cause_within_job(problems: Sequence[Problem]) -> str:
+    """Return what an allocation shows, such as an exit code, if the ``problems`` are about a single job."""
+    judged = problems[0].about.job
+    return describe_trouble(judged.verdict.trouble) if judged and len(problems) == 1 else ""
 
 
 def _causes_of(effects: Sequence[Problem], problems: Sequence[Problem]) -> list[Problem]:

@@ -1,31 +1,25 @@
-"""The links of the status page. The page has no script, so each filter and each refresh interval is a link."""
+"""The links of the status page: to its other parts, and to Nomad's own web interface."""
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
+from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
-from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.nomad.models import Role
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.server.http import Request
-from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.web.site import Site
-from nomad_exporter.web.status.overview import Overview
-
-DEFAULT_REFRESH = "15"
-"""The default of ``?refresh``, in seconds."""
-
-_REFRESH_CHOICES = {"off": "off", "5": "5 s", "15": "15 s", "60": "60 s"}
-"""The values of ``?refresh`` that the page offers, each with the text of its link."""
+from nomad_exporter.web.status.machines import Machine
 
 MAX_CLUSTER_LINKS = 20
-"""The maximum number of clusters that the page offers as a filter."""
+"""The maximum number of clusters that a page offers as a filter."""
 
 
-@dataclass(frozen=True, slots=True)
-class Link:
+class Link(NamedTuple):
     """A link that chooses one value of a parameter."""
 
     text: str
@@ -33,47 +27,118 @@ class Link:
     is_current: bool = False
 
 
-def refresh_links(request: Request) -> list[Link]:
-    """Return the links that choose how often the page reloads itself."""
-    return _choice_links(request, "refresh", _REFRESH_CHOICES, DEFAULT_REFRESH)
+@dataclass(frozen=True, slots=True)
+class Links:
+    """Makes the URLs on the page that answers ``request``. They are relative, so they work behind any proxy."""
+
+    request: Request
+    regions: Sequence[RegionKey]
+    """All monitored regions."""
+    ui_urls: Mapping[RegionKey, str]
+
+    @property
+    def has_several_regions(self) -> bool:
+        """Whether a name alone may not tell in which region something is."""
+        return len(self.regions) > 1
+
+    def to(self, path: str, **parameters: str | None) -> str:
+        """Return the URL of a part of the status page, with the chosen refresh interval. Empty values are left out."""
+        values = {name: [value] for name, value in parameters.items() if value}
+        return _url(path, values | self._kept("refresh"))
+
+    def to_list(self, path: str, **parameters: str | None) -> str:
+        """Return the URL of a list of jobs or machines, which keeps the chosen clusters."""
+        values = {name: [value] for name, value in parameters.items() if value}
+        return _url(path, values | self._kept("cluster", "refresh"))
+
+    def with_value(self, name: str, value: str) -> str:
+        """Return the URL of the same page with another value of a parameter. An empty value removes it."""
+        # Another filter has other pages.
+        dropped = (name,) if name == "refresh" else (name, "page")
+        parameters = {key: values for key, values in self.request.query_params.items() if key not in dropped}
+        if value:
+            parameters[name] = [value]
+        return _url(self.request.path, parameters)
+
+    def choices(self, name: str, texts: Mapping[str, str], default: str = "") -> list[Link]:
+        """Return a link for each value of the parameter ``name``. ``texts`` has the text of each value's link."""
+        current = self.request.query_params.get(name, [default])
+        return [Link(text, self.with_value(name, value), current == [value]) for value, text in texts.items()]
+
+    def cluster_choices(self) -> list[Link]:
+        """Return the links that choose a cluster. There are none if only one cluster is monitored."""
+        names = dict.fromkeys(region.cluster for region in self.regions)
+        if len(names) < 2:
+            return []
+        return self.choices("cluster", {"": "all", **{name: name for name in islice(names, MAX_CLUSTER_LINKS)}})
+
+    def to_machine(self, region: RegionKey, name: str) -> str:
+        """Return the URL of the page of a machine."""
+        return self.to("/", agent=name, **self._place(region))
+
+    def to_job(self, region: RegionKey, key: JobKey) -> str:
+        """Return the URL of the page of a job."""
+        return self.to("/", job=key.id, namespace=key.namespace, **self._place(region))
+
+    def to_subject(self, problem: Problem) -> str:
+        """Return the URL of the machine or the job that a problem is about. Return an empty text if there is none."""
+        if problem.about.job:
+            return self.to_job(problem.region, problem.about.job.job.key)
+        if problem.name and not problem.about.job_key:
+            return self.to_machine(problem.region, problem.name)
+        return ""
+
+    def for_programs(self, path: str, machine: Machine | None = None) -> str:
+        """Return the URL of a route for programs, which is about the agent of ``machine`` if that is given."""
+        if machine is None:
+            return _url(path, {})
+        clusters = [machine.region.cluster] if self.has_several_regions else []
+        return _url(path, {"agent": [machine.name], "cluster": clusters})
+
+    def to_verdict(self, region: RegionKey, key: JobKey) -> str:
+        """Return the URL of the verdict about a job."""
+        parameters = {"job": key.id, "namespace": key.namespace, **self._place(region)}
+        return _url("/health/jobs", {name: [value] for name, value in parameters.items() if value})
+
+    def to_job_in_nomad(self, region: RegionKey, key: JobKey) -> str:
+        """Return the URL of a job in Nomad's web interface. Return an empty text if that interface is not known."""
+        return self._in_nomad(region, f"jobs/{_segment(key.id)}@{_segment(key.namespace)}")
+
+    def to_machine_in_nomad(self, machine: Machine) -> str:
+        """Return the URL of a machine in Nomad's web interface. Return an empty text if it is not known."""
+        if machine.node:
+            return self._in_nomad(machine.region, f"clients/{_segment(machine.node.judged.node.id)}")
+        if machine.agent is None:
+            return ""
+        answer = machine.agent.snapshot[SELF].answer
+        if answer and answer.member:
+            return self._in_nomad(machine.region, f"servers/{_segment(answer.member.name)}")
+        if answer and answer.node_id:
+            return self._in_nomad(machine.region, f"clients/{_segment(answer.node_id)}")
+        return ""
+
+    def _in_nomad(self, region: RegionKey, path: str) -> str:
+        of_cluster = (url for key, url in self.ui_urls.items() if key.cluster == region.cluster)
+        base = self.ui_urls.get(region) or next(of_cluster, "")
+        if not base:
+            return ""
+        query = "" if region.name == UNKNOWN_REGION else f"?region={_segment(region.name)}"
+        return f"{base}/ui/{path}{query}"
+
+    def _place(self, region: RegionKey) -> Mapping[str, str]:
+        if not self.has_several_regions:
+            return {}
+        return {"cluster": region.cluster, "region": "" if region.name == UNKNOWN_REGION else region.name}
+
+    def _kept(self, *names: str) -> dict[str, list[str]]:
+        return {name: self.request.query_params[name] for name in names if name in self.request.query_params}
 
 
-def filter_links(site: Site, request: Request, overview: Overview) -> Mapping[str, Sequence[Link]]:
-    """Return the links of each filter, by the label of the filter. The page of named agents has no filters."""
-    if request.query_params.get("agent"):
-        return {}
-    states = {str(state): f"{overview.counts[state]} {state.text}" for state in AgentState}
-    roles = {str(role): f"{role}s" for role in Role}
-    filters = {
-        "State": _choice_links(request, "state", {"": f"all {overview.total}", **states}),
-        "Role": _choice_links(request, "role", {"": "all", **roles}),
-    }
-    cluster_names = dict.fromkeys(entry.snapshot.agent.cluster for entry in site.store.entries())
-    if len(cluster_names) > 1:
-        clusters = {name: name for name in islice(cluster_names, MAX_CLUSTER_LINKS)}
-        filters["Cluster"] = _choice_links(request, "cluster", {"": "all", **clusters})
-    return filters
+def _url(path: str, parameters: Mapping[str, Sequence[str]]) -> str:
+    relative_path = path.lstrip("/") or "./"
+    query = urlencode(parameters, doseq=True, errors="replace")
+    return f"{relative_path}?{query}" if query else relative_path
 
 
-def _choice_links(request: Request, name: str, choices: Mapping[str, str], default: str = "") -> list[Link]:
-    """Return a link for each value of the parameter ``name``. ``choices`` maps the values to the texts of the links."""
-    current = list(request.query_params.get(name, [default]))
-    return [Link(text, url_with(request, name, value), current == [value]) for value, text in choices.items()]
-
-
-def url_with(request: Request, name: str, value: str) -> str:
-    """Return the relative URL of the same page with another value of a parameter. An empty value removes it."""
-    parameters = {key: values for key, values in request.query_params.items() if key != name}
-    if value:
-        parameters[name] = [value]
-    query = urlencode(parameters, doseq=True)
-    return f"?{query}" if query else "./"
-
-
-def agent_query(shared_names: Container[str], agent: AgentKey) -> str:
-    """Return the query that selects an agent. It names the cluster only if another agent has the same name."""
-    cluster, name = agent
-    query = f"agent={quote(name)}"
-    if name in shared_names:
-        query += f"&cluster={quote(cluster)}"
-    return query
+def _segment(text: str) -> str:
+    return quote(text, safe="", errors="replace")

@@ -1,121 +1,125 @@
-"""The content of the status page: the problems, the clusters, the numbers of jobs, and the agents."""
+"""The content of the first page: the headline, the tiles, the problems, the clusters, and some jobs and machines."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from functools import partial
 
-from nomad_exporter.conclusions.problems.kinds import Severity
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.agent_groups import Group, build_groups, heading_of
-from nomad_exporter.web.status.headline import headline
-from nomad_exporter.web.status.job_counts import describe_jobs
-from nomad_exporter.web.status.problem_groups import TONES, ProblemList, arrange
-from nomad_exporter.web.status.rows import AgentRow, ClusterRow, cluster_row
+from nomad_exporter.web.status.headline import Headline, headline
+from nomad_exporter.web.status.jobs import JobRow, find_jobs, job_row
+from nomad_exporter.web.status.machines import Machine, find_machines
+from nomad_exporter.web.status.problem_groups import TONES, ProblemList, faults_and_notices
+from nomad_exporter.web.status.rows import ClusterRow, MachineRow, cluster_rows, machine_row
+from nomad_exporter.web.status.tiles import Tile, build_tiles
 
-MAX_ROWS = 25
-"""How many agents of a group get a row. The rest are only counted."""
+MAX_ROWS = 15
+"""How many jobs get a row, and how many clients. Every server has a row."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Overview:
-    """The content of the status page."""
+    """The content of the first page."""
 
     tone: Tone
-    headline: str
-    summary: str
-    """How many agents are ready."""
+    headline: Headline
+    tiles: Sequence[Tile]
+    """Empty if the page is about only some of the machines."""
 
     problems: ProblemList
     notices: ProblemList
     clusters: Sequence[ClusterRow]
-    jobs: Mapping[RegionKey, str]
-    """The numbers of jobs in each region."""
 
-    counts: Mapping[AgentState, int]
-    """The numbers of agents by state. The filter by state does not apply."""
+    regions_with_jobs: Sequence[RegionJobs]
+    job_count: int
+    job_rows: Sequence[JobRow]
 
+    is_filtered: bool
+    """Whether only some of the machines of the clusters are selected."""
     agents: Sequence[Evaluation]
     """The agents in the selected states."""
-
-    groups: Sequence[Group]
-
-    @property
-    def total(self) -> int:
-        """The number of agents in any state."""
-        return sum(self.counts.values())
+    machine_count: int
+    machine_rows: Sequence[MachineRow]
 
     @property
-    def only_agent(self) -> AgentRow | None:
+    def only_agent(self) -> MachineRow | None:
         """The row of the only agent on the page. None if the page shows no agent or several agents."""
-        return self.groups[0].rows[0] if len(self.agents) == 1 else None
+        if len(self.agents) != 1:
+            return None
+        return next((row for row in self.machine_rows if row.machine.agent), None)
 
 
 def build_overview(
     situation: Situation,
     problems: Sequence[Problem],
     states: Collection[AgentState] = (),
+    roles: frozenset[Role] = frozenset(),
     *,
     has_all_rows: bool = False,
 ) -> Overview:
     """Build the page about a situation and its ``problems``.
 
-    If ``states`` are given, only agents in these states get a row. ``has_all_rows`` raises the limits of rows.
+    If ``states`` are given, only machines whose agents are in these states get a row. ``roles`` are those to which the
+    agents of the situation are limited. ``has_all_rows`` lists all machines, and more problems.
     """
-    faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
-    notices = [problem for problem in problems if problem.severity is Severity.NOTICE]
-    has_several_regions = max(len(situation.clusters), len(situation.jobs)) > 1
-    as_list = partial(arrange, now=situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows)
-
-    counts = Counter(evaluation.state for evaluation in situation.agents)
-    summary = _summary(situation, ready=counts[AgentState.READY])
-    agents = [evaluation for evaluation in situation.agents if not states or evaluation.state in states]
-    clusters = [cluster_row(cluster, situation) for cluster in situation.clusters]
-    clusters.sort(key=lambda row: list(Tone).index(row.tone))
-    if_fine = _describe_fine(situation, clusters) or summary
+    faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
+    clusters = cluster_rows(situation)
+    jobs = find_jobs(situation.jobs)
+    machines = [machine for machine in find_machines(situation) if not roles or machine.roles & roles]
+    selected = [machine for machine in machines if not states or (machine.agent and machine.agent.state in states)]
+    is_whole = not roles and situation.node_ids is None
     return Overview(
-        tone=_tone(situation, faults),
-        headline=headline(problems, if_fine, has_several_regions=has_several_regions),
-        summary=summary,
-        problems=as_list(faults),
-        notices=as_list(notices),
+        tone=_tone(situation, problems),
+        headline=headline(
+            problems, _describe_fine(clusters, machines), has_several_regions=situation.has_several_regions
+        ),
+        tiles=build_tiles(situation, problems, machines, jobs) if is_whole else (),
+        problems=faults,
+        notices=notices,
         clusters=clusters,
-        jobs={entry.region: describe_jobs(entry) for entry in situation.jobs},
-        counts={state: counts[state] for state in AgentState},
-        agents=agents,
-        groups=build_groups(agents, situation, max_rows=None if has_all_rows else MAX_ROWS),
+        regions_with_jobs=situation.jobs,
+        job_count=len(jobs),
+        job_rows=[job_row(job, situation.fleet_state, situation.now) for job in jobs[:MAX_ROWS]],
+        is_filtered=bool(states) or not is_whole,
+        agents=[evaluation for evaluation in situation.agents if not states or evaluation.state in states],
+        machine_count=len(selected),
+        machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
 
 
-def _tone(situation: Situation, faults: Sequence[Problem]) -> Tone:
-    if faults:
-        return TONES[faults[0].severity]
+def _first(machines: Sequence[Machine]) -> list[Machine]:
+    """Return all servers and the first ``MAX_ROWS`` other machines, in the same order."""
+    first = []
+    clients = 0
+    for machine in machines:
+        is_server = Role.SERVER in machine.roles
+        clients += not is_server
+        if is_server or clients <= MAX_ROWS:
+            first.append(machine)
+    return first
+
+
+def _tone(situation: Situation, problems: Sequence[Problem]) -> Tone:
+    if problems and problems[0].severity in TONES:
+        return TONES[problems[0].severity]
     has_measurement = bool(situation.agents_in_service) or any(cluster.status for cluster in situation.clusters)
     return Tone.OK if has_measurement else Tone.UNKNOWN
 
 
-def _summary(situation: Situation, ready: int) -> str:
-    in_service = len(situation.agents_in_service)
-    retired = len(situation.agents) - in_service
-    summary = f"{ready} of {in_service} agents ready"
-    return f"{summary}, not counting {retired} replaced or drained" if retired else summary
-
-
-def _describe_fine(situation: Situation, clusters: Sequence[ClusterRow]) -> str:
-    """Return the headline of a page without problems. It is empty if the page has neither servers nor one agent."""
-    with_status = [row for row in clusters if row.status]
-    if len(with_status) > 1:
-        return f"All {len(with_status)} clusters work"
-    if with_status:
+def _describe_fine(clusters: Sequence[ClusterRow], machines: Sequence[Machine]) -> str:
+    """Return the headline of a page without problems."""
+    if len(clusters) > 1:
+        return "Both clusters work" if len(clusters) == 2 else f"All {len(clusters)} clusters work"
+    if clusters:
         # No colon follows the name, because programs look for the lines "Cluster NAME: STATE" in the text of the page.
-        return f"Cluster {with_status[0].name} works"
-    if len(situation.agents) == 1:
-        [only] = situation.agents
-        return f"{only.snapshot.agent.name} is {heading_of(only, situation).text}"
-    return ""
+        return f"Cluster {clusters[0].name} works"
+    if len(machines) == 1:
+        return f"{machines[0].name} is {machines[0].status.text}"
+    in_service = [machine for machine in machines if machine.status.is_in_service]
+    ready = sum(machine.status.tone is Tone.OK for machine in in_service)
+    return f"{ready} of {len(in_service)} machines are ready"

@@ -1,12 +1,9 @@
-"""The handler of the status page. Browsers receive HTML, and clients such as curl receive text."""
+"""The handler of ``/``: the first page, or the page of one job or one machine. Clients such as curl receive text."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from functools import partial
-from urllib.parse import urlencode
+from collections.abc import Collection, Sequence
 
-from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.situation import (
@@ -16,114 +13,132 @@ from nomad_exporter.conclusions.situation import (
     whole_situation,
     with_roles,
 )
+from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.server.http import HTTPError, Request, Response
-from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.server.http import Request, Response
+from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.web.route import Route
-from nomad_exporter.web.selection import enum_parameter, require_clusters, select_agents
+from nomad_exporter.web.selection import enum_parameter, first_value, require_clusters, select_agents
 from nomad_exporter.web.site import Site
-from nomad_exporter.web.status.facts import agent_facts
-from nomad_exporter.web.status.links import DEFAULT_REFRESH, agent_query, filter_links, refresh_links, url_with
-from nomad_exporter.web.status.names import Names, region_name
-from nomad_exporter.web.status.overview import Overview, build_overview
-from nomad_exporter.web.status.plain_text import render_text
-from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
-from nomad_exporter.web.status.times import time_text
-from nomad_exporter.web.templates import accepts_html, render_html
+from nomad_exporter.web.status.facts import machine_facts
+from nomad_exporter.web.status.frame import Frame, build_frame
+from nomad_exporter.web.status.job_counts import describe_checks
+from nomad_exporter.web.status.job_page import build_job_page
+from nomad_exporter.web.status.jobs import ListedJob, find_jobs
+from nomad_exporter.web.status.lists import jobs_of_clusters, list_jobs, list_machines, respond_with_lists
+from nomad_exporter.web.status.machine_page import build_machine_page, machines_named
+from nomad_exporter.web.status.machines import find_machines
+from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
+from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.overview import build_overview
+from nomad_exporter.web.status.plain_text import render_job_text, render_text
+from nomad_exporter.web.status.recent_changes import recent_changes
+from nomad_exporter.web.templates import accepts_html
 
 
 def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
-    """Return the status of the selected agents, their clusters, nodes and jobs. The HTML page links to the ``routes``.
+    """Return the page that the request selects. The foot of the HTML page links to the ``routes``.
 
-    Raises HTTPError for an unknown agent or cluster, and for an invalid value of a parameter.
+    Raises HTTPError for an unknown cluster, and for an invalid value of a parameter.
     """
+    frame = build_frame(routes, site, request, now)
+    clusters = frozenset(request.query_params.get("cluster", ()))
+    require_clusters(site, clusters)
+    agents = request.query_params.get("agent", ())
+    region = first_value(request, "region")
+    selection = select_jobs(job=first_value(request, "job"), namespace=first_value(request, "namespace"), region=region)
+
+    if selection.job and not agents:
+        page = _job_page(frame, site, clusters, selection)
+    elif len(agents) == 1 and accepts_html(request):
+        page = _machine_page(frame, site, clusters, agents[0], region)
+    else:
+        page = _first_page(frame, site, clusters)
+    return page.with_header("Vary", "Accept")
+
+
+def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response:
+    request = frame.links.request
+    now = frame.now
     states = enum_parameter(AgentState, "state", request.query_params)
-    refresh = _refresh(request)
-    situation = _selected_situation(site, request, now)
-    overview = build_overview(situation, find_problems(situation), states, has_all_rows="all" in request.query_params)
+    roles = enum_parameter(Role, "role", request.query_params)
+    has_all_rows = "all" in request.query_params
+    situation = _selected_situation(site, request, clusters, roles, now)
+    overview = build_overview(situation, find_problems(situation), states, roles, has_all_rows=has_all_rows)
 
     named_agents = set()
     if request.query_params.get("agent"):
         named_agents = {evaluation.snapshot.agent.key for evaluation in situation.agents}
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
-    facts = _facts(site, overview, now)
+    facts = machine_facts(site, overview.only_agent.machine, now) if overview.only_agent else {}
 
-    if accepts_html(request):
-        page = _render_html(routes, site, request, overview, facts, changes, now)
-        if refresh != "off":
-            page = page.with_header("Refresh", refresh)
-    else:
-        page = render_text(overview, facts, changes, now, shared_names=names.shared)
-    return page.with_header("Vary", "Accept")
+    if not accepts_html(request):
+        return render_text(overview, facts, changes, now, shared_names=names.shared)
+    checks = {entry.region: describe_checks(entry) for entry in situation.jobs}
+    return frame.render("status.html", overview=overview, checks=checks, facts=facts, changes=changes)
 
 
-def _selected_situation(site: Site, request: Request, now: Instant) -> Situation:
-    """Return the situation that ``?agent``, ``?cluster`` and ``?role`` select."""
-    clusters = request.query_params.get("cluster", [])
-    require_clusters(site, clusters)
-    roles = enum_parameter(Role, "role", request.query_params)
-
+def _selected_situation(
+    site: Site, request: Request, clusters: Collection[str], roles: frozenset[Role], now: Instant
+) -> Situation:
+    """Return the situation of the agents that ``?agent`` names, or of all, in these clusters and with these roles."""
     if request.query_params.get("agent"):
         situation = situation_of_agents(site, select_agents(site, request, now), now)
     else:
         situation = whole_situation(site, now)
     if clusters:
-        situation = in_clusters(situation, frozenset(clusters))
+        situation = in_clusters(situation, clusters)
     if roles:
         situation = with_roles(situation, roles)
     return situation
 
 
-def _refresh(request: Request) -> str:
-    """Return the value of ``?refresh``: "off", or the seconds after which the page reloads itself."""
-    value = request.query_params.get("refresh", [DEFAULT_REFRESH])[0]
-    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
-    is_number = value.isascii() and value.isdigit() and len(value) <= 4
-    if value == "off" or (is_number and 1 <= int(value) <= 3600):
-        return value
-    raise HTTPError(400, f"refresh must be off or 1 to 3600 seconds (got {value!r})")
-
-
-def _facts(site: Site, overview: Overview, now: Instant) -> Mapping[str, str]:
-    """Return the facts about the only agent on the page. Return nothing unless the page shows exactly one agent."""
-    if len(overview.agents) != 1:
-        return {}
-    [evaluation] = overview.agents
-    return agent_facts(evaluation.snapshot, _find_leader(site, evaluation), now)
-
-
-def _find_leader(site: Site, evaluation: Evaluation) -> Snapshot | None:
-    """Return the leader of an agent's region, or None if the leader is unknown or not monitored."""
-    quorum = evaluation.quorum_state
-    if quorum is None or quorum.elected is None:
-        return None
-    entry = site.store.get(quorum.elected.agent, evaluation.snapshot.agent.cluster)
-    return entry.snapshot if entry else None
-
-
-def _render_html(
-    routes: Sequence[Route],
-    site: Site,
-    request: Request,
-    overview: Overview,
-    facts: Mapping[str, str],
-    changes: Sequence[ChangeRow],
-    now: Instant,
-) -> Response:
-    return render_html(
-        "status.html",
-        overview=overview,
-        filters=filter_links(site, request, overview),
-        refresh_links=refresh_links(request),
-        facts=facts,
-        region_name=region_name,
-        changes=changes,
-        routes=routes,
-        agent_query=partial(agent_query, site.store.shared_names),
-        all_url=url_with(request, "all", "1"),
-        has_all_rows="all" in request.query_params,
-        # Links to other agents keep the chosen refresh interval.
-        refresh_query=urlencode({"refresh": request.query_params.get("refresh", [])}, doseq=True),
-        time=time_text(now.wall),
+def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:
+    """Return the page of the machine with this name, or else a list of the machines that the reader may mean."""
+    situation = whole_situation(site, frame.now)
+    machines = find_machines(situation)
+    found = machines_named(machines, name, clusters, region)
+    if len(found) == 1:
+        has_all_rows = "all" in frame.links.request.query_params
+        machine_page = build_machine_page(site, found[0], situation, has_all_rows=has_all_rows)
+        return frame.render("machine.html", page=machine_page)
+    similar = found or matching_machines(machines, _words_of(name))
+    page = respond_with_lists(
+        frame, _ask_to_choose("machine", name, found), machines=list_machines(situation, similar, 1)
     )
+    return page._replace(status_code=400 if found else 404)
+
+
+def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: JobSelection) -> Response:
+    """Return the page of the selected job, or else a list of the jobs that the reader may mean."""
+    regions = [entry for entry in jobs_of_clusters(site, clusters, frame.now) if selection.includes(entry.region)]
+    jobs = find_jobs(regions)
+    found = _jobs_named(jobs, selection)
+    if len(found) == 1:
+        job_page = build_job_page(site, found[0], frame.now)
+        return (
+            frame.render("job.html", page=job_page) if accepts_html(frame.links.request) else render_job_text(job_page)
+        )
+    similar = list_jobs(site, regions, found or matching_jobs(jobs, _words_of(selection.job)), 1, frame.now)
+    page = respond_with_lists(frame, _ask_to_choose("job", str(selection), found), jobs=similar)
+    return page._replace(status_code=400 if found else 404)
+
+
+def _jobs_named(jobs: Sequence[ListedJob], selection: JobSelection) -> list[ListedJob]:
+    """Return the jobs with the selected ID. Otherwise, accept ``namespace/ID`` as the page shows it, in any case."""
+    candidates = [job for job in jobs if selection.namespace in ("", job.judged.job.key.namespace)]
+    folded = fold(selection.job)
+    return (
+        [job for job in candidates if job.judged.job.key.id == selection.job]
+        or [job for job in candidates if job.name == selection.job]
+        or [job for job in candidates if folded in (fold(job.name), fold(job.judged.job.key.id))]
+    )
+
+
+def _words_of(name: str) -> Sequence[str]:
+    return split_words(name[:MAX_SEARCH_LENGTH])
+
+
+def _ask_to_choose(noun: str, name: str, found: Sequence[object]) -> str:
+    return f"Several {noun}s are called {name}" if found else f"No {noun} is known as {name}"

@@ -6,17 +6,19 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable, truncate
-from nomad_exporter.nomad.agent import unique_name
+from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.reports.lines import report_lines, to_plain_text
 from nomad_exporter.reports.report import worst_first
 from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.job_counts import describe_jobs
+from nomad_exporter.web.status.job_page import JobPage
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
 from nomad_exporter.web.status.recent_changes import ChangeRow
-from nomad_exporter.web.status.rows import AgentRow
+from nomad_exporter.web.status.rows import MachineRow
 from nomad_exporter.web.status.strips import Strip
 
 MAX_WIDTH = 120
@@ -42,7 +44,7 @@ def render_text(
         for evaluation in overview.agents
     ]
     sections = [
-        [printable(f"Status: {STATUS_WORDS[overview.tone]}: {overview.headline}")],
+        [_status_line(overview.tone, str(overview.headline))],
         _problems_section("Problems:", overview.problems),
         [*_cluster_lines(overview), *_jobs_lines(overview)],
         _problems_section("Notices:", overview.notices),
@@ -51,30 +53,60 @@ def render_text(
         _section("Recent changes:", map(_change_line, changes)),
         _section("Values:", _fact_lines(overview, facts)),
     ]
+    return _join(sections)
+
+
+def render_job_text(page: JobPage) -> Response:
+    """Return the page of a job: its status, its problems, its values, and then its past."""
+    job = page.row.job
+    values = {**page.facts, **{f"Group {group.name}": group.text for group in page.groups}}
+    if page.deployment:
+        values["Deployment"] = page.deployment
+    sections = [
+        [_status_line(job.status.tone, f"{job.name}: {job.status.text}: {job.summary}")],
+        _problems_section("Problems:", page.problems),
+        _problems_section("Notices:", page.notices),
+        _section("Values:", _value_lines(values)),
+        _section(LEGEND, [_strip_line(job.name, job.status.text, page.row.strip)]),
+        _section("Recent changes:", map(_change_line, page.changes)),
+    ]
+    return _join(sections)
+
+
+def render_lists_text(sections: Iterable[tuple[str, Iterable[str]]]) -> Response:
+    """Return some lists, each with its title."""
+    return _join([printable(title), *(f"  {printable(line)}" for line in lines)] for title, lines in sections)
+
+
+def _join(sections: Iterable[Sequence[str]]) -> Response:
     paragraphs = ["\n".join(lines) + "\n" for lines in sections if lines]
     return Response(200, "\n".join(paragraphs).encode())
+
+
+def _status_line(tone: Tone | None, text: str) -> str:
+    # A job that somebody has stopped has no tone, and must not look like a job that works.
+    return printable(f"Status: {STATUS_WORDS[tone or Tone.UNKNOWN]}: {text}")
 
 
 def _cluster_lines(overview: Overview) -> Iterator[str]:
     """Yield the lines of each cluster: its state, its nodes, its leader, and which servers may stop."""
     voters = _voters_by_cluster(overview)
     for row in overview.clusters:
-        if not row.status:
-            continue
         yield to_plain_text(f"Cluster {row.full_name}: {row.status}: {row.verdict.message}")
         if row.nodes:
             yield to_plain_text(f"  Nodes of {row.full_name}: {', '.join(row.nodes)}")
         leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
-        if row.name in voters:
+        if row.region in voters:
             # A dead server may be restarted, but it must not look like a server that the cluster can spare.
-            safe = [voter.name for voter in voters[row.name] if voter.is_safe_to_stop and not voter.is_silent]
+            responding = [voter for voter in voters[row.region] if not voter.is_silent]
+            safe = [voter.machine.name for voter in responding if voter.quorum and voter.quorum.ok]
             leader_line += f"; safe to stop, one at a time: {format_list(safe) or 'none'}"
         yield to_plain_text(leader_line)
 
 
 def _jobs_lines(overview: Overview) -> Iterator[str]:
-    for region, numbers in overview.jobs.items():
-        yield printable(f"Jobs of {region.place}: {numbers}")
+    for entry in overview.regions_with_jobs:
+        yield printable(f"Jobs of {entry.region.place}: {describe_jobs(entry)}")
 
 
 def _problems_section(title: str, problems: ProblemList) -> list[str]:
@@ -96,7 +128,7 @@ def _group_lines(group: ProblemGroup) -> Iterator[str]:
     yield f"{lead}{group.severity}: {group.title}"
     for row in group.rows:
         duration = f" ({row.duration})" if row.duration else ""
-        yield f"  {row.name}{duration}: {row.message}"
+        yield f"  {row.name}{duration}: {row.problem.message}"
         if row.command:
             yield f"    {row.command}"
     if group.omitted:
@@ -105,27 +137,24 @@ def _group_lines(group: ProblemGroup) -> Iterator[str]:
         yield f"  Remedy: {group.advice}"
 
 
-def _voters_by_cluster(overview: Overview) -> Mapping[str, Sequence[AgentRow]]:
-    """Return the voters that have a row in the ``overview``, by the name of their cluster and region."""
-    voters: dict[str, list[AgentRow]] = {}
-    for group in overview.groups:
-        for row in group.rows:
-            if row.quorum is not VerdictReason.NOT_A_VOTER:
-                voters.setdefault(row.cluster, []).append(row)
+def _voters_by_cluster(overview: Overview) -> Mapping[RegionKey, Sequence[MachineRow]]:
+    """Return the voters that have a row in the ``overview``, by their cluster and region."""
+    voters: dict[RegionKey, list[MachineRow]] = {}
+    for row in overview.machine_rows:
+        if row.quorum:
+            voters.setdefault(row.machine.region, []).append(row)
     return voters
 
 
 def _strip_lines(overview: Overview, shared_names: Container[str]) -> Iterator[str]:
-    """Yield the strips of the clusters, and of the agents in service that were not always ready in the last hour."""
+    """Yield the strips of the clusters, and of the machines in service that were not always ready in the last hour."""
     for cluster in overview.clusters:
-        if cluster.status:
-            yield _strip_line(cluster.name, cluster.status.replace("_", " "), cluster.strip)
-    for group in overview.groups:
-        if group.heading.tone is None:
-            continue
-        for agent in group.rows:
-            if agent.first_no or agent.strip.hour.has_trouble:
-                yield _strip_line(unique_name(agent.key, shared_names), group.heading.text, agent.strip)
+        yield _strip_line(cluster.name, cluster.text, cluster.strip)
+    for row in overview.machine_rows:
+        machine = row.machine
+        if machine.status.is_in_service and (machine.status.is_fault or row.strip.hour.has_trouble):
+            name = unique_name((machine.region.cluster, machine.name), shared_names)
+            yield _strip_line(name, machine.status.text, row.strip)
 
 
 def _strip_line(name: str, state: str, strip: Strip) -> str:
@@ -142,13 +171,17 @@ def _change_line(row: ChangeRow) -> str:
 def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
     """Return the facts about the page's only agent, and the values that the HTML page shows in its row."""
     values = dict(facts)
-    agent = overview.only_agent
-    if agent and agent.quorum is not VerdictReason.NOT_A_VOTER:
-        values["Safe to stop"] = agent.safe_to_stop_text if agent.is_safe_to_stop else f"no: {agent.quorum}"
-    if agent and agent.last_failure:
-        failure = agent.last_failure
+    row = overview.only_agent
+    if row and row.quorum:
+        values["Safe to stop"] = row.safe_to_stop_text if row.quorum.ok else f"no: {row.quorum.reason}"
+    if row and row.last_failure:
+        failure = row.last_failure
         values["Last failed poll"] = f"{failure.ended.time}: {failure.source}, {failure.reason}: {failure.message}"
-    return [f"{label + ':':<30}{text}" for label, text in values.items()]
+    return _value_lines(values)
+
+
+def _value_lines(values: Mapping[str, str]) -> list[str]:
+    return [f"{label + ':':<29} {text}" for label, text in values.items()]
 
 
 def _section(title: str, lines: Iterable[str]) -> list[str]:

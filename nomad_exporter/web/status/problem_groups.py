@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
+from itertools import pairwise
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.names import region_name
@@ -33,13 +36,13 @@ TONES: Mapping[Severity, Tone] = {
 class ProblemRow:
     """The row of a problem."""
 
+    problem: Problem
     name: str
     """The agent, the node or the job, with its region if the page has several. Otherwise the region alone."""
 
     duration: str
     """How long the problem has lasted, as in ``for 4m``. Empty if that is not known."""
 
-    message: str
     command: str
     """Empty if there is none, or if the problem's cause has the same remedy."""
 
@@ -68,12 +71,37 @@ class ProblemGroup:
         """The tone of the group, which selects its colour and its symbol."""
         return TONES.get(self.severity)
 
+    @property
+    def is_grave(self) -> bool:
+        """Whether a reader must see the remedy at once, so that the group is not folded under its cause."""
+        return self.severity is Severity.CRITICAL or self.rows[0].problem.kind is Kind.NO_TOLERANCE
+
+
+class Incident(NamedTuple):
+    """A group of problems, and the groups of its direct and indirect effects."""
+
+    cause: ProblemGroup
+    effects: Sequence[ProblemGroup]
+
+    @property
+    def tone(self) -> Tone | None:
+        """The tone of the worst group."""
+        tones = {group.tone for group in (self.cause, *self.effects)}
+        return next((tone for tone in Tone if tone in tones), None)
+
 
 class ProblemList(NamedTuple):
     """The first groups of a list of problems, and the number of problems in the other groups."""
 
     groups: Sequence[ProblemGroup]
     omitted: int
+
+    @property
+    def incidents(self) -> list[Incident]:
+        """The groups without a cause, each with its effects."""
+        starts = [position for position, group in enumerate(self.groups) if group.depth == 0]
+        spans = pairwise([*starts, len(self.groups)])
+        return [Incident(self.groups[start], self.groups[start + 1 : end]) for start, end in spans]
 
 
 class _Key(NamedTuple):
@@ -84,6 +112,18 @@ class _Key(NamedTuple):
     reason: str
     advice: str
     cause: _Key | None
+
+
+def faults_and_notices(
+    problems: Sequence[Problem], situation: Situation, *, has_all_rows: bool
+) -> tuple[ProblemList, ProblemList]:
+    """Arrange some problems of a situation in two lists: the notices in the second, and all others in the first."""
+    as_list = partial(
+        arrange, now=situation.now, has_several_regions=situation.has_several_regions, has_all_rows=has_all_rows
+    )
+    faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
+    notices = [problem for problem in problems if problem.severity is Severity.NOTICE]
+    return as_list(faults), as_list(notices)
 
 
 def arrange(
@@ -115,6 +155,13 @@ def arrange(
             groups.append(group)
     in_groups = sum(len(group.rows) + group.omitted for group in groups)
     return ProblemList(groups, omitted=len(problems) - in_groups)
+
+
+def with_causes_and_effects(problems: Sequence[Problem], is_selected: Callable[[Problem], bool]) -> list[Problem]:
+    """Return the selected ``problems`` together with their causes and their effects, in the same order."""
+    related = [problem for problem in problems if any(map(is_selected, problem.with_causes()))]
+    keys = {each.key for problem in related for each in problem.with_causes()}
+    return [problem for problem in problems if problem.key in keys]
 
 
 def _key(problem: Problem) -> _Key:
@@ -155,4 +202,4 @@ def _row(problem: Problem, now: Instant, *, has_several_regions: bool) -> Proble
     command = problem.remedy.command if problem.remedy else ""
     if problem.cause and problem.cause.remedy == problem.remedy:
         command = ""
-    return ProblemRow(name=name, duration=duration, message=problem.message, command=command)
+    return ProblemRow(problem=problem, name=name, duration=duration, command=command)

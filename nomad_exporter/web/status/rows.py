@@ -1,29 +1,42 @@
-"""The rows of the tables "Clusters" and "Agents" on the status page, as values."""
+"""The rows of machines and of clusters on the status page, as values."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.nodes.judge.conditions import MISSING
+from nomad_exporter.conclusions.statuses import MachineStatus
+from nomad_exporter.conclusions.timeline import Timeline
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nodes.subject import NODES
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.verdicts.cluster import ClusterState, cluster_verdict
-from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
+from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_verdict
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.verdicts.verdict import Verdict
-from nomad_exporter.web.status.names import cluster_name, region_name
-from nomad_exporter.web.status.strips import AGENT_LABELS, CLUSTER_LABELS, Strip, build_strip
-from nomad_exporter.web.status.times import Moment, age_text, moment
+from nomad_exporter.web.status.machines import Machine
+from nomad_exporter.web.status.names import region_name
+from nomad_exporter.web.status.strips import CLUSTER_LABELS, MACHINE_LABELS, Strip, build_strip
+from nomad_exporter.web.status.times import Moment, moment
+
+_CLUSTER_TEXTS: Mapping[ClusterStatus, str] = {
+    ClusterStatus.CONFLICTING: "servers disagree",
+    ClusterStatus.QUORUM_LOST: "no quorum",
+    ClusterStatus.NO_LEADER: "no leader",
+    ClusterStatus.UNKNOWN: "unknown",
+    ClusterStatus.NO_TOLERANCE: "cannot lose a server",
+    ClusterStatus.DEGRADED: "degraded",
+    ClusterStatus.OK: "works",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,28 +50,25 @@ class FailedPoll:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AgentRow:
-    """The row of an agent."""
+class MachineRow:
+    """The row of a machine."""
 
-    key: AgentKey
-    name: str
+    machine: Machine
     strip: Strip
-    cluster: str
     role: str
+    """The roles in words. The leader is called so instead of "server"."""
     version: str
-    is_leader: bool
-    quorum: VerdictReason
-    """The reason of the agent's verdict ``quorum``."""
-    is_safe_to_stop: bool
-    is_silent: bool
-    """Whether the agent does not respond."""
-    first_no: Verdict | None
-    """Why the agent is not live or not ready. None if it is ready."""
-
-    last_answer: str
-    """The age of the newest answer from any source. Empty if the agent has never answered."""
+    place: str
+    """The datacenter, the node pool unless it is the default pool, and the class, as far as they are known."""
+    quorum: Verdict | None
+    """Whether the machine is safe to stop. None if no quorum depends on it."""
     last_failure: FailedPoll | None
     """The newest failed poll, however old it is."""
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether the agent does not respond."""
+        return self.machine.agent is not None and self.machine.agent.is_silent
 
     @property
     def safe_to_stop_text(self) -> str:
@@ -66,64 +76,52 @@ class AgentRow:
         return "already not responding" if self.is_silent else "yes"
 
 
-class ReadyCount(NamedTuple):
-    """How many agents of one role are ready."""
-
-    ready: int
-    total: int
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterRow:
-    """The row of a cluster. Its ``status`` is empty if only clients are monitored."""
+    """The row of a cluster in which a server is monitored."""
 
-    name: str
+    region: RegionKey
     full_name: str
     """The name and the region, even if the two are equal."""
-    status: str
+    status: ClusterStatus
     verdict: Verdict
     """Whether the cluster can lose any one voter."""
     tone: Tone
     strip: Strip
     leader: str
     voters: str
-    servers: ReadyCount | None
-    """None if no server is monitored."""
-    clients: ReadyCount | None
-    """None if no client is monitored."""
     nodes: Sequence[str]
     """The numbers of nodes by condition, such as ``4 ready``, or else why there are none. Empty without a server."""
 
-    has_missing_nodes: bool
+    @property
+    def name(self) -> str:
+        """The name of the cluster, with its region."""
+        return region_name(self.region)
 
     @property
-    def shown_tone(self) -> Tone:
-        """The tone in which the row is drawn.
-
-        It differs from ``tone`` if only clients are monitored and one of them is not ready. Then nothing proves that
-        the cluster works.
-        """
-        if not self.status and self.clients and self.clients.ready < self.clients.total:
-            return Tone.UNKNOWN
-        return self.tone
+    def text(self) -> str:
+        """The status in words."""
+        return _CLUSTER_TEXTS[self.status]
 
 
-def cluster_row(cluster: ClusterState, situation: Situation) -> ClusterRow:
-    """Return the row of a cluster."""
+def cluster_rows(situation: Situation) -> list[ClusterRow]:
+    """Return the rows of the clusters that have a status, the worst first."""
+    rows = [_cluster_row(cluster, cluster.status, situation) for cluster in situation.clusters if cluster.status]
+    return sorted(rows, key=lambda row: list(Tone).index(row.tone))
+
+
+def _cluster_row(cluster: ClusterState, status: ClusterStatus, situation: Situation) -> ClusterRow:
     nodes = situation.nodes.get(cluster.key)
     return ClusterRow(
-        name=region_name(cluster.key),
+        region=cluster.key,
         full_name=cluster.full_name,
-        status=str(cluster.status or ""),
+        status=status,
         verdict=cluster_verdict(cluster),
         tone=cluster.tone,
-        strip=build_strip(situation.timeline_of_cluster(cluster), CLUSTER_LABELS, situation.now),
+        strip=build_strip([situation.timeline_of_cluster(cluster)], CLUSTER_LABELS, situation.now),
         leader=cluster.known_leader,
         voters=_voters(cluster),
-        servers=_count_ready(cluster.servers),
-        clients=_count_ready(cluster.clients),
         nodes=_count_nodes(nodes) if nodes else (),
-        has_missing_nodes=isinstance(nodes, JudgedNodes) and any(nodes.counts[condition] for condition in MISSING),
     )
 
 
@@ -142,38 +140,53 @@ def _count_nodes(nodes: JudgedNodes | NodesGap) -> list[str]:
     return [f"{number} {condition}" for condition, number in nodes.counts.items() if number] or ["none"]
 
 
-def _count_ready(counts: Mapping[AgentState, int] | None) -> ReadyCount | None:
-    if not counts:
-        return None
-    return ReadyCount(counts[AgentState.READY], sum(counts.values()))
-
-
-def agent_row(evaluation: Evaluation, situation: Situation) -> AgentRow:
-    """Return the row of an agent."""
-    now = situation.now
-    snapshot = evaluation.snapshot
-    quorum = evaluation.verdicts[Question.QUORUM]
-    agent_self = snapshot[SELF].answer
-    return AgentRow(
-        key=snapshot.agent.key,
-        name=snapshot.agent.name,
-        strip=build_strip(situation.timeline_of_agent(evaluation), AGENT_LABELS, now),
-        cluster=cluster_name(snapshot.agent.cluster, snapshot.known_region),
-        role=", ".join(sorted(snapshot.known_roles)),
-        version=agent_self.version if agent_self else "",
-        is_leader=snapshot.agent.key in situation.leaders,
-        quorum=quorum.reason,
-        is_safe_to_stop=quorum.ok,
-        is_silent=evaluation.is_silent,
-        first_no=evaluation.first_no,
-        last_answer=_last_answer(snapshot, now),
-        last_failure=_last_failure(snapshot, now),
+def machine_row(machine: Machine, situation: Situation) -> MachineRow:
+    """Return the row of a machine."""
+    agent = machine.agent
+    answer = agent.snapshot[SELF].answer if agent else None
+    node = machine.node.judged.node if machine.node else None
+    quorum = agent.verdicts[Question.QUORUM] if agent else None
+    versions = [each.version for each in (answer, node) if each]
+    return MachineRow(
+        machine=machine,
+        strip=build_strip(_timelines(machine, situation), MACHINE_LABELS, situation.now),
+        role=_describe_roles(machine, situation),
+        version=next(filter(None, versions), ""),
+        place=_describe_place(node, answer),
+        quorum=None if quorum is None or quorum.reason is VerdictReason.NOT_A_VOTER else quorum,
+        last_failure=_last_failure(agent.snapshot, situation.now) if agent else None,
     )
 
 
-def _last_answer(snapshot: Snapshot, now: Instant) -> str:
-    ages = [now.since(state.answered) for state in snapshot.source_states if state.answered]
-    return age_text(min(ages)) if ages else ""
+def _describe_place(node: Node | None, answer: AgentSelf | None) -> str:
+    if node is None:
+        return answer.datacenter if answer else ""
+    pool = f"pool {node.pool}" if node.pool not in ("", "default") else ""
+    node_class = f"class {node.node_class}" if node.node_class else ""
+    return ", ".join(filter(None, (node.datacenter, pool, node_class)))
+
+
+def _describe_roles(machine: Machine, situation: Situation) -> str:
+    if machine.agent is None:
+        return "client"
+    snapshot = machine.agent.snapshot
+    roles = ", ".join(sorted(snapshot.known_roles, reverse=True)) or "role unknown"
+    return roles.replace("server", "leader") if snapshot.agent.key in situation.leaders else roles
+
+
+def _timelines(machine: Machine, situation: Situation) -> list[Timeline]:
+    """Return the timelines of the agent and of the node, or only the node's if the agent's silence is no death."""
+    timelines = []
+    is_silence_harmless = machine.status is MachineStatus.UNREACHABLE or not machine.status.is_in_service
+    if machine.agent and not (machine.node and is_silence_harmless):
+        timelines.append(situation.timeline_of_agent(machine.agent))
+    if machine.node:
+        status = machine.node.status
+        timeline = situation.fleet_state.timeline_of(machine.node.region, NODES, machine.node.judged.node.id)
+        timeline = timeline.after(status.text, status.tone, situation.now)
+        # While the list of nodes was out of date, the agent's own answers still showed its state.
+        timelines.append(timeline.without_unknown() if timelines else timeline)
+    return timelines
 
 
 def _last_failure(snapshot: Snapshot, now: Instant) -> FailedPoll | None:

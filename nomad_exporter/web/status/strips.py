@@ -1,4 +1,4 @@
-"""Strips: the last hour of an agent or a cluster, as bars for HTML, as characters for a terminal, and in words."""
+"""Strips: the last hour of a machine, a job or a cluster, as bars, as characters for a terminal, and in words."""
 
 from __future__ import annotations
 
@@ -9,15 +9,14 @@ from itertools import groupby
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.timeline import LEVELS, Timeline
-from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.times import duration_text
 
 ToneLabels = tuple[str, ...]
 """A word for each tone, in the order of ``Tone``."""
 
-# Each state of an agent has a tone of its own, and both enums are ordered from the worst to the best.
-AGENT_LABELS: ToneLabels = tuple(state.text for state in AgentState)
+MACHINE_LABELS: ToneLabels = ("down", "impaired", "unknown", "ready")
+JOB_LABELS: ToneLabels = ("down", "impaired", "unknown", "OK")
 CLUSTER_LABELS: ToneLabels = ("not working", "impaired", "unknown", "working")
 
 CHARACTERS: Mapping[Tone | None, str] = {None: " ", Tone.BAD: "X", Tone.WARN: "!", Tone.UNKNOWN: "?", Tone.OK: "."}
@@ -34,13 +33,13 @@ class Bar:
 
 @dataclass(frozen=True, slots=True)
 class Hour:
-    """The worst tone of each minute of the last hour. Minutes before the exporter's start have no bar."""
+    """The worst tone of each minute of the last hour. A minute has no bar if no tone was seen in it."""
 
     bars: tuple[Bar, ...]
     characters: str
     """The hour for a terminal, with one character for two minutes."""
     summary: str
-    """The hour in words, such as "Last hour: not ready 12m, ready 48m"."""
+    """The hour in words, such as "Last hour: down 12m, ready 48m"."""
 
     @property
     def has_trouble(self) -> bool:
@@ -56,9 +55,11 @@ class Strip:
     duration: str
 
 
-def build_strip(timeline: Timeline, labels: ToneLabels, now: Instant) -> Strip:
-    """Return the strip of a timeline."""
-    return Strip(_describe(timeline.minutes(now), labels), _duration(timeline, now))
+def build_strip(timelines: Sequence[Timeline], labels: ToneLabels, now: Instant) -> Strip:
+    """Return the strip in which each minute has the worst tone of the ``timelines``, and the duration of the first."""
+    hours = [timeline.minutes(now) for timeline in timelines]
+    minutes = hours[0] if len(set(hours)) == 1 else bytes(map(max, *hours))
+    return Strip(_describe(minutes, labels), _duration(timelines[0], now))
 
 
 @lru_cache(maxsize=256)  # Most agents of a fleet have the same last hour.
@@ -69,7 +70,7 @@ def _describe(minutes: bytes, labels: ToneLabels) -> Hour:
     return Hour(
         bars=tuple(_bars(tones)),
         characters="".join(CHARACTERS[_worst(pair)] for pair in pairs),
-        summary=f"Last hour: {', '.join(parts) or 'nothing seen'}",
+        summary=f"Last hour: {', '.join(parts) or 'nothing to show'}",
     )
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.config.model import Config
 from nomad_sim import layout
-from nomad_sim.faults import EXPORTER_TOKEN
+from nomad_sim.faults import EXPORTER_TOKEN, inject, inject_job_fault
 from nomad_sim.incidents.runner import IncidentRunner
 from nomad_sim.incidents.scenario import Incident, Role
 from nomad_sim.model.agents import Agent
@@ -35,7 +35,7 @@ NOMAD_TIMING = Timing()
 class SimulatedDemo:
     """A demo with these ``options``, from its start until ``stop``. The exporter's files are written to ``folder``.
 
-    ``more_config`` has further sections of the exporter's configuration file.
+    ``more_config`` has further sections of the exporter's configuration file. ``start`` is a Unix time.
     """
 
     def __init__(
@@ -44,12 +44,13 @@ class SimulatedDemo:
         folder: Path,
         timing: Timing = NOMAD_TIMING,
         more_config: Mapping[str, object] | None = None,
+        start: float = 0.0,
     ) -> None:
         self.options = options
         self._more_config = more_config or {}
         self._folder = folder
-        self.cluster = Cluster(layout.setups(options, None), timing, options.seed, 0.0)
-        self.cluster.advance(CLUSTER_AGE_SECONDS)
+        self.cluster = Cluster(layout.setups(options, None), timing, options.seed, start)
+        self.cluster.advance(start + CLUSTER_AGE_SECONDS)
         self.datacenter = Datacenter(History(chance=options.seed), self.cluster)
         self._api = self.datacenter.api
 
@@ -76,13 +77,20 @@ class SimulatedDemo:
         role_map = self._runner.progress.role_map
         return {role: Names(holder.agent, holder.member) for role, holder in role_map.items()}
 
+    def do(self, name: str, fault: str) -> None:
+        """Apply a fault to an agent, or to ``jobs``, as a request to the demo's control page does. No time passes."""
+        if name == "jobs":
+            inject_job_fault(self.cluster, fault)
+        else:
+            _run_without_waiting(inject(self._server, self.agents[name].name, fault))
+
     def pass_time(self, seconds: float) -> None:
         """Let the cluster and the exporter run."""
         self._loop.run_until(self.now + seconds)
 
-    def get(self, target: str) -> tuple[int, str]:
+    def get(self, target: str, **headers: str) -> tuple[int, str]:
         """Return the status and the body of the exporter's response to a path and a query."""
-        response = respond(self._exporter, self._loop, target)
+        response = respond(self._exporter, self._loop, target, **headers)
         return response.status_code, response.body.decode()
 
     def check(self, question: str) -> Findings:

@@ -32,7 +32,7 @@ def test_empty_fleet_is_never_healthy(asked):
     for path in PATHS:
         assert (watcher.get(path).status_code, b"not_discovered" in watcher.get(path).body) == (503, True), path
     assert watcher.get("/health?agent=s1").status_code == 503
-    assert b'<h1 class="unknown">' in watcher.get("/", accept="text/html").body
+    assert b'<div class="banner unknown">' in watcher.get("/", accept="text/html").body
 
 
 @pytest.mark.parametrize("question", ["live", "ready", "quorum"])

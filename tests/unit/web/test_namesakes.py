@@ -53,7 +53,7 @@ def test_server_is_not_safe_to_stop_because_its_namesake_is(ask):
 def test_reports_and_links_name_the_cluster(ask):
     assert b"Not ready: lab/s1" in ask("/health/ready").body
     assert b"OK prod/s1 ready" in ask("/").body
-    assert b'href="?agent=s1&amp;cluster=lab"' in ask("/", accept="text/html").body
+    assert b'href="./?agent=s1&amp;cluster=lab&amp;region=global"' in ask("/", accept="text/html").body
 
 
 def test_scrapes_of_namesakes_share_no_response():

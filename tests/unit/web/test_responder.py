@@ -51,6 +51,7 @@ def test_paths_are_those_of_the_contract() -> None:
         [
             *("/", "/-/healthy", "/-/ready", "/-/reload", "/health", "/metrics", "/reasons", "/runbooks"),
             *("/sd", "/v1/agent/health", "/health/jobs", *verdicts),
+            *("/jobs", "/machines", "/search"),
         ]
     )
 
@@ -154,14 +155,14 @@ def test_thresholds_of_the_site_limit_ages() -> None:
     assert b"nomad_agent_leader{" not in handle(strict, get("/metrics"), NOW + 10.1).body
 
 
-@pytest.mark.parametrize("target", ["/", "/?agent=a1", "/?state=ready&refresh=off"])
+@pytest.mark.parametrize("target", ["/", "/?agent=a1", "/?state=ready&refresh=off", "/machines", "/search?q=a"])
 def test_every_link_of_the_status_page_works(target: str) -> None:
     page = handle(SITE, get(target, accept="text/html"), NOW).body.decode()
     found = (html.unescape(link) for link in re.findall(r'href="([^"]*)"', page) if not link.startswith("data:"))
     links = [urljoin(f"http://e{target}", link).removeprefix("http://e").partition("#") for link in found]
     paths = {path for path, _, _ in links}
 
-    assert {"/metrics", "/-/ready", "/reasons", "/runbooks"} <= paths
+    assert {"/metrics", "/-/ready", "/reasons", "/runbooks"} <= {path.removesuffix("?agent=a1") for path in paths}
     assert any(path.startswith("/?agent=a1") for path in paths)
     assert {handle(SITE, get(path, accept="text/html"), NOW).status_code for path in paths} <= {200, 503}
     fragments = {fragment for _, _, fragment in links} - {""}

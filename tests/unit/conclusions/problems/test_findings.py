@@ -107,11 +107,11 @@ def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_it
     }
     summaries = {finding.problem.name: finding.summary for finding in findings}
     assert summaries["c1"] == (
-        "Node c1 is lost in default/global: it is down, and was neither drained nor replaced. "
+        "Client c1 is lost in default/global: it is down, and was neither drained nor replaced. "
         "Jobs that are down because of this: shop/db. Jobs that are impaired by this: shop/web."
     )
     assert summaries["shop/db"].startswith("Job shop/db is down in default/global: 0 of 2 running; an allocation was")
-    assert summaries["shop/db"].endswith(" The cause: node c1 is lost.")
+    assert summaries["shop/db"].endswith(" The cause: client c1 is lost.")
 
 
 def test_job_that_still_runs_does_not_end_the_wait_for_a_reboot():
@@ -145,10 +145,10 @@ def test_job_is_the_effect_only_of_a_driver_that_it_uses():
     assert outline(findings) == dict.fromkeys(["c1", "shop/web", "shop/jar"], ("drivers", True))
     assert [finding.summary.partition(" The cause: ")[2] for finding in findings[:2]] == [
         "",
-        "node c1 has an unhealthy driver (docker).",
+        "client c1 has an unhealthy driver (docker).",
     ]
     assert findings[-1].summary == (
-        "Node c1 has an unhealthy driver in default/global: docker. Jobs that are down because of this: shop/web."
+        "Client c1 has an unhealthy driver in default/global: docker. Jobs that are down because of this: shop/web."
     )
 
 

@@ -22,9 +22,10 @@ from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import select_jobs
 from nomad_exporter.reports.report import CheckState
 from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.job_counts import describe_jobs
 from tests.support.answers import REFUSED
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, service, system, trouble
-from tests.support.region_jobs import REGION, read
+from tests.support.region_jobs import read
 from tests.support.region_jobs import service as other_service
 from tests.support.situations import findings_of, overview_of, problems_of
 
@@ -182,7 +183,7 @@ def test_checks_that_are_not_monitored_are_a_yes_that_says_so(omission):
     assert report.answer.message.endswith(OMISSIONS[omission].message)
     assert jobs_to_dict(report)["details"]["not_checked"] == ["service_checks"]
     overview = overview_of(jobs=[region])
-    assert (overview.tone, overview.headline) == (
+    assert (overview.tone, str(overview.headline)) == (
         Tone.OK,
         "Cluster default/global works; not all service checks are monitored",
     )
@@ -192,12 +193,8 @@ def test_status_page_says_who_gets_the_token_before_and_after_it_is_switched_on(
     [notice] = problems_of(jobs=[read(RUNS, checks=RegionChecks(omissions={Provider.NOMAD: Omission.ACLS}))])
     assert "Clients then receive the jobs token" in notice.remedy.advice
     region = dataclasses.replace(region_with(checks(1, 4, unknown=1), is_token_passed_on=True), checks_age=28.0)
-    assert (
-        overview_of(jobs=[region])
-        .jobs[REGION]
-        .endswith(
-            ". Service checks of 4 allocations: 1 failing, 1 unknown, 2 passing; the oldest result is 28s old; "
-            "clients receive the jobs token"
-        )
+    assert describe_jobs(region).endswith(
+        ". Service checks of 4 allocations: 1 failing, 1 unknown, 2 passing; the oldest result is 28s old; "
+        "clients receive the jobs token"
     )
     assert jobs_to_dict(ask(region))["ages"]["checks"] == 28.0

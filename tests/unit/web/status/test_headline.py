@@ -9,7 +9,8 @@ import pytest
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import Capability, Ending, Outcome
+from nomad_exporter.jobs.read.model import Capability, Ending, Group, Outcome
+from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -37,7 +38,7 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
         (
             with_dead("s1", "s2", "s3", "c1"),
             Tone.BAD,
-            "Cluster default/global has no quorum: s1, s2, s3 do not respond; client c1 does not respond",
+            "Cluster default/global has no quorum: s1, s2, s3 do not respond; 1 more problem",
         ),
         (
             {name: leaderless(each) for name, each in cluster(3).items()},
@@ -46,14 +47,14 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
         ),
         (cluster(3, monitor=[1]), Tone.UNKNOWN, "It is unknown whether cluster default/global can lose a server"),
         ({"c1": client("c1")}, Tone.OK, "c1 is ready"),
-        ({name: client(name) for name in ("c1", "c2")}, Tone.OK, "2 of 2 agents ready"),
+        ({name: client(name) for name in ("c1", "c2")}, Tone.OK, "2 of 2 machines are ready"),
         ({name: dead(client(name)) for name in ("c1", "c2")}, Tone.WARN, "2 clients do not respond"),
     ],
 )
 def test_headline_follows_the_agents(fleet, tone, expected):
     overview = overview_of(fleet)
 
-    assert (overview.tone, overview.headline) == (tone, expected)
+    assert (overview.tone, str(overview.headline)) == (tone, expected)
 
 
 @pytest.mark.parametrize(
@@ -63,12 +64,12 @@ def test_headline_follows_the_agents(fleet, tone, expected):
         (judged(node("c1", eligible=False)), Tone.OK, WORKS),
         (judged(down("c1", eligible=False, last_drain=Drain(is_complete=True))), Tone.OK, WORKS),
         (judged(down("c1", modify_index=5), node("c2", create_index=6)), Tone.OK, WORKS),
-        (judged(down("c1", eligible=False)), Tone.WARN, "Node c1 is lost"),
-        (judged(node("c1", status="disconnected")), Tone.WARN, "Node c1 is disconnected"),
-        (judged(with_docker_down("c1")), Tone.WARN, "Node c1 has an unhealthy driver"),
-        (judged(node("c1", status="")), Tone.UNKNOWN, "Node c1 has an unknown status"),
-        (judged(down("c1"), down("c2"), node("c3"), node("c4")), Tone.WARN, "2 nodes are lost"),
-        (judged(down("c1"), down("c2"), node("c3")), Tone.BAD, "2 nodes are lost"),
+        (judged(down("c1", eligible=False)), Tone.WARN, "Client c1 is lost"),
+        (judged(node("c1", status="disconnected")), Tone.WARN, "Client c1 is disconnected"),
+        (judged(with_docker_down("c1")), Tone.WARN, "Client c1 has an unhealthy driver"),
+        (judged(node("c1", status="")), Tone.UNKNOWN, "Client c1 has an unknown status"),
+        (judged(down("c1"), down("c2"), node("c3"), node("c4")), Tone.WARN, "2 clients are lost"),
+        (judged(down("c1"), down("c2"), node("c3")), Tone.BAD, "2 clients are lost"),
         (NodesGap(), Tone.UNKNOWN, "The state of nodes is unknown"),
         (NodesGap(is_monitored=False), Tone.OK, f"{WORKS}; nodes are not monitored"),
     ],
@@ -76,7 +77,7 @@ def test_headline_follows_the_agents(fleet, tone, expected):
 def test_headline_follows_the_nodes(nodes, tone, expected):
     overview = overview_of(nodes={REGION: nodes})
 
-    assert (overview.tone, overview.headline) == (tone, expected)
+    assert (overview.tone, str(overview.headline)) == (tone, expected)
 
 
 @pytest.mark.parametrize(
@@ -99,7 +100,7 @@ def test_headline_follows_the_nodes(nodes, tone, expected):
         (
             [read(service("a/a", 1), given_up(), unread(), batch(ending=Ending(Outcome.FAILURE)))],
             Tone.BAD,
-            "Job shop/payments is down; job a/a is degraded; 2 more problems",
+            "Job shop/payments is down; 3 more problems",
         ),
         (
             [gap(GapReason.NOT_MONITORED), read(given_up(), region=WEST)],
@@ -111,14 +112,22 @@ def test_headline_follows_the_nodes(nodes, tone, expected):
 def test_headline_follows_the_jobs(regions, tone, expected):
     overview = overview_of(jobs=regions)
 
-    assert (overview.tone, overview.headline) == (tone, expected)
+    assert (overview.tone, str(overview.headline)) == (tone, expected)
 
 
 def test_worst_problem_comes_first_whatever_it_is_about():
     jobs = [read(given_up())]
 
-    assert overview_of(with_dead("s3"), jobs=jobs).headline.startswith("Job shop/payments is down; cluster ")
-    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.endswith(" not respond; job shop/payments is down")
+    assert overview_of(with_dead("s3"), jobs=jobs).headline.main == "Job shop/payments is down"
+    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.main == "Cluster default/global has no quorum"
+
+
+def test_single_broken_job_has_the_cause_that_its_allocation_shows():
+    trouble = Trouble(cause=Cause.EXITED, group="app", task="main", detail="3", origin=Origin(allocation_id="a1"))
+    crashed = service(running=0, groups=(Group(name="app", wanted=1, running=0, troubles=(trouble,)),))
+
+    assert overview_of(jobs=[read(crashed)]).headline.cause == "task main exited with code 3"
+    assert overview_of(jobs=[read(crashed, given_up("z/z"))]).headline.cause == ""
 
 
 def test_effects_of_a_named_problem_are_not_named_again():
@@ -129,17 +138,15 @@ def test_effects_of_a_named_problem_are_not_named_again():
 
 
 def test_effect_is_counted_with_its_cause():
-    nodes = {REGION: judged(down("a"), down("b"))}
-
-    assert overview_of(with_dead("s3"), nodes=nodes, jobs=[read(given_up())]).headline.endswith("; 1 more problem")
+    assert overview_of(with_dead("s3"), jobs=[read(given_up())]).headline.remarks == ["1 more problem"]
 
 
 def test_cause_of_a_client_is_only_its_own_node():
     first, second, client_problem = problems_of(with_dead("c1"), nodes={REGION: judged(down("c1"), down("c2"))})
     effect = replace(client_problem, cause=first)
 
-    assert headline([effect, first, second], "", has_several_regions=False) == (
-        "Client c1 does not respond: node c1 is lost; node c2 is lost"
+    assert str(headline([effect, first, second], "", has_several_regions=False)) == (
+        "Client c1 does not respond: client c1 is lost; 1 more problem"
     )
 
 
@@ -147,8 +154,8 @@ def test_cause_is_not_named_for_problems_that_do_not_all_have_it():
     problems = problems_of(with_dead("s3"))
     elsewhere = replace(problems[0], region=WEST, cause=None)
 
-    assert headline([problems[0], elsewhere, *problems[1:]], "", has_several_regions=True) == (
-        "Clusters default/global, default/west cannot lose another server; s3 does not respond in default/global"
+    assert str(headline([problems[0], elsewhere, *problems[1:]], "", has_several_regions=True)) == (
+        "Clusters default/global, default/west cannot lose another server; 1 more problem"
     )
 
 
@@ -156,8 +163,8 @@ def test_several_clusters_without_problems_are_counted():
     situation = situation_of()
     [state] = situation.clusters
 
-    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")]), []).headline == (
-        "All 2 clusters work"
+    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")]), []).headline.main == (
+        "Both clusters work"
     )
 
 

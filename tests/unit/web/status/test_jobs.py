@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import re
-from html import unescape
-
 import pytest
 
+from nomad_exporter.conclusions.statuses import BY_JOB_STATE
 from nomad_exporter.jobs.judge.one_job import judge_job
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.judge.states import JOB_STATES, Condition
 from nomad_exporter.jobs.read.model import Ending, Outcome
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
-from nomad_exporter.web.status.job_counts import COUNTED_AS
+from tests.support.html_pages import text_of
 from tests.support.pages import NOW, get, handle
 from tests.support.region_jobs import (
     batch,
@@ -39,8 +37,7 @@ def lines_of(*regions: RegionJobs, prefix: str = "Job", target: str = "/") -> li
 
 
 def html_text(*regions: RegionJobs, target: str = "/") -> str:
-    body = page_of(*regions, target=target, accept="text/html").partition("</style>")[2]
-    return " ".join(unescape(re.sub("<[^>]*>", " ", body)).split())
+    return text_of(page_of(*regions, target=target, accept="text/html"))
 
 
 def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
@@ -56,10 +53,10 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "      nomad job status -region=global -namespace=shop payments",
         f"    Remedy: {remedy.advice}",
         "",
-        "Jobs of default/global: 1 job in the namespace shop: 1 needs attention",
+        "Jobs of default/global: 1 job in the namespace shop: 1 down",
     ]
-    row = f"shop/payments for 4m 0 of 2 running; {GIVEN_UP}. {remedy.command}"
-    assert f"✖ Job shop/payments is down {remedy.advice} {row}" in html_text(region)
+    row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
+    assert f"✖ Job shop/payments is down critical {row} What to do: {remedy.advice}" in html_text(region)
     assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
 
 
@@ -67,7 +64,7 @@ def test_deployment_is_mentioned_without_alarm() -> None:
     region = read(deploying())
 
     assert "\nNotices:\n  notice: Job shop/web is being deployed\n    shop/web (for over 1m): " in page_of(region)
-    assert "Notices About Duration Details and command Job shop/web is being deployed" in html_text(region)
+    assert "Notices – Job shop/web is being deployed" in html_text(region)
     assert "<title>✔ a1 is ready</title>" in page_of(region, accept="text/html")
 
 
@@ -97,7 +94,7 @@ def test_id_cannot_forge_or_reorder_a_line(accept: str) -> None:
 
 
 def test_every_state_that_needs_no_attention_is_counted() -> None:
-    assert set(COUNTED_AS) == {state for state, row in JOB_STATES.items() if Condition.OK in row.conditions}
+    assert set(BY_JOB_STATE) == {state for state, row in JOB_STATES.items() if Condition.OK in row.conditions}
 
 
 def test_other_jobs_are_counted_as_what_they_are() -> None:
@@ -114,10 +111,10 @@ def test_other_jobs_are_counted_as_what_they_are() -> None:
     )
 
     assert lines_of(region, prefix="Jobs of") == [
-        "Jobs of default/global: 9 jobs in the namespaces lab, shop: 1 needs attention, 1 unread, 2 running, "
+        "Jobs of default/global: 9 jobs in the namespaces lab, shop: 1 down, 1 unknown, 2 running, "
         "1 being deployed, 1 periodic, 1 succeeded, 1 scaled to 0, 1 stopped"
     ]
-    assert "1 needs attention, 1 unread, 2 running" in html_text(region)
+    assert "Jobs ✖ 5 of 7 OK 1 down 1 unknown Not counted: 1 scaled to 0 1 stopped" in html_text(region)
 
 
 def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:
@@ -140,7 +137,7 @@ def test_cluster_filter_selects_jobs_and_the_page_of_an_agent_has_none() -> None
 
     assert "payments" in html_text(*regions)
     assert "payments" not in html_text(*regions, target="/?cluster=default")
-    assert "1 running" in html_text(*regions, target="/?cluster=default")
+    assert "1 of 1 OK" in html_text(*regions, target="/?cluster=default")
     assert lines_of(*regions, target="/?agent=a1") == []
 
 
@@ -149,4 +146,4 @@ def test_title_and_icon_follow_the_jobs() -> None:
 
     assert "<title>✖ Job shop/payments is down</title>" in page
     assert "%23d03a2f" in page
-    assert page.index("<caption>Problems") < page.index("<caption>Clusters")
+    assert page.index("<h2>Problems") < page.index("<h2>Jobs")

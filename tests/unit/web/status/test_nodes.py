@@ -14,6 +14,7 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.problem_groups import MAX_ALL_PROBLEMS, MAX_PROBLEMS
 from tests.support.answers import agent
+from tests.support.html_pages import tiles_of
 from tests.support.node_lists import down, node, site_with_nodes
 from tests.support.pages import NOW, failed, get, handle, recorded, site_of, store_of
 from tests.support.sentences import BEFORE_COMMAND, JOBS_NOT_MONITORED, WORKS
@@ -30,12 +31,13 @@ def status_of(site: Site) -> str:
     return page_of(site).splitlines()[0].removeprefix("Status: ").removesuffix(f"; {JOBS_NOT_MONITORED}")
 
 
-def test_replaced_and_drained_nodes_are_only_counted() -> None:
+def test_replaced_and_drained_nodes_are_no_problem() -> None:
     drained = down("old", eligible=False, last_drain=Drain(is_complete=True), pool="other")
     site = site_with_nodes(drained, down("reclaimed", modify_index=5), node("new", create_index=6))
 
     assert "  Nodes of default/global: 1 ready, 1 drained, 1 replaced\n" in page_of(site)
-    assert "reclaimed" not in page_of(site) + page_of(site, accept="text/html")
+    assert "reclaimed" not in page_of(site)
+    assert "Clients ✔ 2 of 2 ready Not counted: 1 drained 1 replaced" in tiles_of(page_of(site, accept="text/html"))
 
 
 def test_thousands_of_lost_nodes_make_a_short_page() -> None:
@@ -43,7 +45,7 @@ def test_thousands_of_lost_nodes_make_a_short_page() -> None:
 
     assert page_of(site).count("nomad node status") == MAX_PROBLEMS
     assert f"\n    {5000 - MAX_PROBLEMS} more\n" in page_of(site)
-    assert f'{5000 - MAX_PROBLEMS} more: <a href="?all=1">list more</a>' in page_of(site, accept="text/html")
+    assert f'{5000 - MAX_PROBLEMS} more: <a href="./?all=1">list more</a>' in page_of(site, accept="text/html")
     assert page_of(site, "/?all=1", accept="text/html").count("nomad node status") == MAX_ALL_PROBLEMS
 
 
@@ -80,7 +82,8 @@ def test_page_does_not_turn_green_when_the_list_of_a_lost_node_expires() -> None
     site.store.record(agent("a1"), DENIED)
     site.regions.configure(replace(subject, max_age=-1.0) for subject in site.regions.subjects)
 
-    assert status_of(site) == "warning: Node c1 is lost; the state of nodes is unknown"
+    assert status_of(site) == "warning: Client c1 is lost; 1 more problem"
+    assert "The state of nodes is unknown" in page_of(site)
     assert "servers list" not in page_of(site, "/health/live?agent=c1")
 
 

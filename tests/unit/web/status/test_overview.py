@@ -10,22 +10,25 @@ from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.situation import in_clusters, whole_situation, with_roles
+from nomad_exporter.conclusions.statuses import MachineStatus
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.verdicts.reasons import VerdictReason
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
-from nomad_exporter.web.status.rows import AgentRow, ClusterRow, FailedPoll
+from nomad_exporter.web.status.rows import ClusterRow, FailedPoll, MachineRow
 from nomad_exporter.web.status.times import Moment
 from tests.support.answers import agent
-from tests.support.pages import NOW, failed, fleet, recorded, site_of, store_of
+from tests.support.pages import NOW, failed, fleet, health, recorded, site_of, store_of
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
 DEAD = [failed(HEALTH)] * 3
+_NO_LEADER = HealthAnswer(500, {Role.SERVER: Check(ok=False, message="no leader")})
+LEADERLESS = health(Health(plain=_NO_LEADER, stale=_NO_LEADER))
 REJECTED = [failed(source, FailureReason.UNAUTHORIZED, "HTTP 403") for source in (HEALTH, SELF)]
 
 
@@ -36,10 +39,16 @@ def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = F
         situation = in_clusters(situation, filters["clusters"])
     if "roles" in filters:
         situation = with_roles(situation, filters["roles"])
-    return build_overview(situation, find_problems(situation), filters.get("states", ()), has_all_rows=has_all_rows)
+    return build_overview(
+        situation,
+        find_problems(situation),
+        filters.get("states", ()),
+        filters.get("roles", frozenset()),
+        has_all_rows=has_all_rows,
+    )
 
 
-def row(*readings: Reading[Any], after: float = 0.0) -> AgentRow:
+def row(*readings: Reading[Any], after: float = 0.0) -> MachineRow:
     """Return the line of the only agent, ``after`` seconds after the ``readings``."""
     line = overview_of(store_of(*readings), after=after).only_agent
     assert line
@@ -54,7 +63,7 @@ def state(*readings: Reading[Any], after: float = 0.0) -> AgentState:
 
 def names(overview: Overview) -> list[str]:
     """Return the names of the listed agents."""
-    return [line.name for group in overview.groups for line in group.rows]
+    return [line.machine.name for line in overview.machine_rows]
 
 
 def cluster(*readings: Reading[Any]) -> ClusterRow:
@@ -66,7 +75,7 @@ def cluster(*readings: Reading[Any]) -> ClusterRow:
 def mixed() -> Store[Any]:
     """Return a store with a ready client, a dead client, a client that rejects the token, and an unready server."""
     store = fleet("ready", "dead", "rejected", "unready")
-    readings = {"ready": CLIENT, "dead": [*CLIENT, *DEAD], "rejected": REJECTED, "unready": [*SERVER, failed(HEALTH)]}
+    readings = {"ready": CLIENT, "dead": [*CLIENT, *DEAD], "rejected": REJECTED, "unready": [*SERVER, LEADERLESS]}
     for name, each in readings.items():
         for reading in each:
             store.record(agent(name), reading)
@@ -96,9 +105,7 @@ def test_worst_agents_come_first() -> None:
     overview = overview_of(mixed())
 
     assert names(overview) == ["dead", "unready", "rejected", "ready"]
-    assert [group.heading.tone for group in overview.groups] == list(Tone)
-    assert overview.counts == dict.fromkeys(AgentState, 1)
-    assert overview.total == 4
+    assert [line.machine.status.tone for line in overview.machine_rows] == list(Tone)
 
 
 def test_servers_come_before_clients() -> None:
@@ -124,17 +131,6 @@ def test_selection_limits_the_agents(selection: dict[str, Any], listed: list[str
     assert names(overview_of(mixed(), **selection)) == listed
 
 
-def test_counts_are_of_the_selected_roles_in_any_condition() -> None:
-    selection = {"roles": frozenset({Role.CLIENT}), "states": frozenset({AgentState.READY})}
-
-    assert overview_of(mixed(), **selection).counts == {
-        AgentState.NOT_LIVE: 1,
-        AgentState.NOT_READY: 0,
-        AgentState.UNKNOWN: 0,
-        AgentState.READY: 1,
-    }
-
-
 def test_unselected_cluster_has_no_line() -> None:
     assert overview_of(mixed(), clusters=frozenset({"other"})).clusters == []
 
@@ -148,36 +144,37 @@ def fleet_of(number: int, *readings: Reading[Any]) -> Store[Any]:
     return store
 
 
-def test_further_agents_of_a_group_are_only_counted() -> None:
-    store = fleet_of(MAX_ROWS + 3, *CLIENT)
+@pytest.mark.parametrize(
+    ("readings", "has_all_rows", "rows"),
+    [(CLIENT, False, MAX_ROWS), (CLIENT, True, MAX_ROWS + 3), (SERVER, False, MAX_ROWS + 3)],
+)
+def test_further_clients_are_only_counted(readings: list[Reading[Any]], has_all_rows: bool, rows: int) -> None:
+    overview = overview_of(fleet_of(MAX_ROWS + 3, *readings), has_all_rows=has_all_rows)
 
-    [limited] = overview_of(store).groups
-    [complete] = overview_of(store, has_all_rows=True).groups
-
-    assert (limited.total, len(limited.rows)) == (MAX_ROWS + 3, MAX_ROWS)
-    assert (complete.total, len(complete.rows)) == (MAX_ROWS + 3, MAX_ROWS + 3)
+    assert overview.machine_count == MAX_ROWS + 3
+    assert names(overview) == [f"c{number}" for number in range(rows)]
 
 
 def test_row_has_role_version_and_leader() -> None:
     leader, follower = row(*LEADER), row(*SERVER)
 
-    assert (follower.role, follower.version, follower.is_leader) == ("server", "2.0.5", False)
-    assert (leader.role, leader.is_leader) == ("server", True)
-    assert (row(*CLIENT).role, row(*CLIENT).quorum) == ("client", VerdictReason.NOT_A_VOTER)
+    assert (follower.role, follower.version) == ("server", "2.0.5")
+    assert leader.role == "leader"
+    assert (row(*CLIENT).role, row(*CLIENT).quorum) == ("client", None)
 
 
 def test_dead_leader_leads_nobody() -> None:
-    assert not row(*LEADER, *DEAD).is_leader
+    assert row(*LEADER, *DEAD).role == "server"
 
 
 def test_agent_of_both_roles_has_both() -> None:
     both = [recorded(source, "2.0.5/single/bacon-mac") for source in (HEALTH, SELF)]
 
-    assert row(*both).role == "client, server"
+    assert row(*both).role == "leader, client"
 
 
 def test_healthy_agent_has_no_problem() -> None:
-    assert row(*CLIENT).first_no is None
+    assert row(*CLIENT).machine.status is MachineStatus.READY
     assert row(*CLIENT).last_failure is None
 
 
@@ -187,15 +184,10 @@ def test_last_failure_stays_after_a_recovery() -> None:
     assert failure == FailedPoll("self", "timeout", "late", Moment("2026-11-24 06:00:00Z", "1m30s"))
 
 
-def test_row_has_the_age_of_the_newest_answer() -> None:
-    assert row(*SERVER, after=89.6).last_answer == "1m30s"
-    assert row(failed(HEALTH)).last_answer == ""
-
-
-def test_cluster_has_leader_voters_and_agents() -> None:
+def test_cluster_has_leader_and_voters() -> None:
     line = cluster(*LEADER)
 
-    assert (line.name, line.leader, line.servers, line.clients) == ("default/global", "a1", (1, 1), None)
+    assert (line.name, line.leader) == ("default/global", "a1")
     assert line.voters == "1 of 3 healthy, 2 needed"
 
 
@@ -206,10 +198,8 @@ def test_cluster_has_the_reason_why_no_voter_may_be_lost() -> None:
     assert line.tone is Tone.UNKNOWN
 
 
-def test_cluster_of_clients_has_no_status() -> None:
-    line = cluster(*CLIENT)
-
-    assert (line.status, line.tone, line.clients, line.voters) == ("", Tone.OK, (1, 1), "")
+def test_cluster_of_clients_has_no_row() -> None:
+    assert overview_of(store_of(*CLIENT)).clusters == []
 
 
 def test_planned_lack_of_tolerance_is_no_problem() -> None:
@@ -230,7 +220,7 @@ def test_agents_without_a_cluster_have_no_leader() -> None:
     overview = overview_of(store)
 
     assert [line.leader for line in overview.clusters] == [""]
-    assert [line.is_leader for group in overview.groups for line in group.rows] == [False, False]
+    assert ["leader" in line.role for line in overview.machine_rows] == [False, False]
 
 
 @pytest.mark.parametrize(
@@ -261,4 +251,4 @@ def test_nobody_is_called_leader_while_no_healthy_leader_is_known() -> None:
     [line] = overview.clusters
     assert line.verdict.reason is VerdictReason.NO_LEADER
     assert line.leader == ""
-    assert [each.is_leader for group in overview.groups for each in group.rows] == [False, False]
+    assert ["leader" in each.role for each in overview.machine_rows] == [False, False]

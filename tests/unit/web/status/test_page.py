@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from html import unescape
+from unittest.mock import ANY
 
 import pytest
 from msgspec.structs import replace as replace_reading
@@ -26,14 +26,13 @@ from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES
 from tests.support.answers import agent
+from tests.support.html_pages import BROWSER, links_in, names_in, rows_of, text_of
 from tests.support.pages import NOW, failed, fleet, get, handle, health, recorded, site_of, store_of
 from tests.support.sentences import CLIENT_IS_READY, JOBS_NOT_MONITORED, NO_KNOWN_LEADER
 
 LEADER = [recorded(source, "2.0.5/healthy/s2-leader") for source in SOURCES]
 SERVER = [recorded(source, "2.0.5/healthy/s1-follower") for source in (HEALTH, SELF, MEMBERS)]
 CLIENT = [recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)]
-
-BROWSER = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
 
 MARKUP = "<script>alert('\"&')</script>"
 
@@ -48,17 +47,6 @@ def page_of(store: Store[Rendered], target: str = "/", changes: Sequence[DatedEv
     response = status(store, target, changes)
     assert response.status_code == 200, response.body
     return response.body.decode()
-
-
-def text_of(page: str) -> str:
-    """Return the text of a page, with single spaces."""
-    body = page.partition("</style>")[2]
-    return " ".join(unescape(re.sub("<[^>]*>", " ", body)).split())
-
-
-def names_in(page: str) -> list[str]:
-    """Return the names of the listed agents."""
-    return re.findall(r'scope="row"><a href="[^"]*">([^<]*)', page)
 
 
 def upgrade(name: str, version: str, seconds_ago: float = 0.0) -> DatedEvent:
@@ -77,46 +65,44 @@ def mixed() -> Store[Rendered]:
 # Content.
 
 
-def test_page_begins_with_what_is_wrong() -> None:
+def test_page_begins_with_the_worst_problem_and_the_tiles() -> None:
     page = page_of(mixed())
 
-    headline = f"✖ {NO_KNOWN_LEADER}; s1 does not respond; {JOBS_NOT_MONITORED}"
-    assert f"<title>{headline}</title>" in page
-    assert f"{headline} 1 of 2 agents ready 2026-11-24 06:00:00Z" in text_of(page)
-    assert re.findall("<caption>(.*)</caption>", page) == ["Problems", "Clusters", "Jobs", "Notices"]
+    assert f"<title>✖ {NO_KNOWN_LEADER}</title>" in page
+    assert f"✖ {NO_KNOWN_LEADER} 1 more problem. {JOBS_NOT_MONITORED.capitalize()}. Servers ✖ 0 of 1" in text_of(page)
+    assert re.findall("<h2>([^<]+)</h2>", page) == ["Problems", "Notices", "Clusters", "Machines"]
 
 
-def test_cluster_has_one_line() -> None:
-    text = text_of(page_of(store_of(*LEADER)))
-
-    assert "default/global ? unknown Last hour: unknown 1m for at least 0s a1 1 of 3 healthy, 2 needed" in text
-
-
-def test_cluster_of_clients_has_no_leader() -> None:
-    assert "default/global ✔ only clients monitored 1 of 1 ready" in text_of(page_of(store_of(*CLIENT)))
+def test_cluster_has_one_row() -> None:
+    assert rows_of(page_of(store_of(*LEADER)), "Clusters") == [
+        ["default/global", "? unknown", "leader a1 · voters: 1 of 3 healthy, 2 needed", "Last hour: unknown 1m"]
+    ]
 
 
-def test_agent_has_one_line() -> None:
-    text = text_of(page_of(store_of(*LEADER)))
+def test_server_has_one_row_that_says_in_words_why_it_must_not_stop() -> None:
+    page = page_of(store_of(*LEADER))
 
-    assert (
-        "✔ ready 1 agent a1 Last hour: ready 1m for at least 0s leader 2.0.5 no: insufficient_evidence 0s ago" in text
-    )
+    details = "leader · dc1 · 2.0.5 · do not stop (insufficient evidence)"
+    assert rows_of(page, "Machines") == [["a1", "✔ ready", details, "Last hour: ready 1m"]]
+    assert links_in(page)["insufficient evidence"] == "reasons#insufficient_evidence"
 
 
 def test_dead_agent_has_reason_and_remedy() -> None:
     _, server = mixed().entries()
     verdict = live(server.snapshot, NOW, Thresholds())
 
-    text = text_of(page_of(mixed()))
+    page = page_of(mixed())
 
-    assert f"▲ s1 does not respond unresponsive {verdict.remedy} s1 for 0s {verdict.message}" in text
-    assert "✖ not live 1 agent s1 Last hour: not live 1m for at least 0s server 2.0.5 unresponsive no: " in text
-    assert "0s ago refused 0s ago" in text
+    assert f"▲ s1 does not respond warning s1 for 0s · {verdict.message} What to do: {verdict.remedy}" in text_of(page)
+    assert '<a href="reasons#unresponsive">What this means</a>' in page
+    assert rows_of(page, "Machines")[0][:2] == ["s1", "✖ not responding"]
 
 
 def test_unpolled_agent_is_unknown() -> None:
-    assert "? The state of a1 is unknown starting Wait a few seconds." in text_of(page_of(fleet("a1")))
+    page = page_of(fleet("a1"))
+
+    assert "? The state of a1 is unknown" in text_of(page)
+    assert rows_of(page, "Machines") == [["a1", "? unknown", ANY, "Last hour: nothing to show"]]
 
 
 def test_agents_of_several_clusters_have_their_cluster() -> None:
@@ -126,31 +112,33 @@ def test_agents_of_several_clusters_have_their_cluster() -> None:
         for reading in CLIENT:
             store.record(each, reading)
 
-    assert "c1 C1/global Last hour: ready 1m for at least 0s client 2.0.5" in text_of(page_of(store))
+    assert names_in(page_of(store)) == ["c1 C1/global", "c2 C2/global"]
+    assert links_in(page_of(store))["C2"] == "./?cluster=C2"
 
 
 def test_page_without_agents_says_so() -> None:
-    assert "No agent is known." in page_of(fleet())
-    assert "No agent matches the filters." in page_of(store_of(*CLIENT), "/?state=not_live")
+    assert "No machine is known." in page_of(fleet())
+    assert "No machine matches the filters." in page_of(store_of(*CLIENT), "/?state=not_live")
 
 
-def test_further_ready_agents_are_counted() -> None:
+def test_further_clients_are_behind_a_link() -> None:
     store = fleet(*(f"c{number}" for number in range(30)))
     for number in range(30):
         for reading in CLIENT:
             store.record(agent(f"c{number}"), reading)
 
-    assert '<a href="?all=1">5 more ready: list all agents</a>' in page_of(store)
-    assert "more ready" not in page_of(store, "/?all=1")
+    assert links_in(page_of(store))["All 30 machines"] == "machines"
+    assert links_in(page_of(store, "/?state=ready"))["All 30 machines"] == "./?state=ready&all=1"
     assert len(names_in(page_of(store, "/?all=1"))) == 30
 
 
-def test_only_agent_has_details() -> None:
-    text = text_of(page_of(mixed(), "/?agent=s1"))
+@pytest.mark.parametrize("target", ["/?agent=s1", "/?role=server"])
+def test_only_agent_has_details(target: str) -> None:
+    text = text_of(page_of(mixed(), target))
 
     assert "Address http://s1.example.org:4646" in text
     assert "Newest answers health 0s ago, self 0s ago, members 0s ago" in text
-    assert "Last failed poll 2026-11-24 06:00:00Z : health, refused : connection refused" in text
+    assert "Last failed poll health, 0s ago: connection refused. What this means" in text
     assert "Newest answers" not in text_of(page_of(mixed()))
 
 
@@ -161,17 +149,19 @@ def test_page_of_an_agent_has_its_problems_only() -> None:
 
     text = text_of(page_of(store, "/?agent=c1"))
     assert "failed (decode: a page)." in text
-    assert "c1 Poll of self failed (HTTP 500)." in text
+    assert "c1 · Poll of self failed (HTTP 500)." in text
     assert "s1" not in text
 
 
 def test_recent_changes_are_listed_newest_first() -> None:
     lines = [upgrade("a1", str(n), seconds_ago=n) for n in range(MAX_CHANGES, -1, -1)]
-    text = text_of(page_of(store_of(*SERVER), changes=lines))
+    rows = rows_of(page_of(store_of(*SERVER), changes=lines), "Recent changes")
 
-    newest = "2026-11-24 06:00:00Z , 0s ago a1 version changed to 0"
-    assert f"Details {newest} 2026-11-24 05:59:59Z , 1s ago a1 version changed to 1" in text
-    assert text.count("version changed to") == MAX_CHANGES
+    assert rows[:2] == [
+        ["2026-11-24 06:00:00Z, 0s ago", "a1 version changed · to 0"],
+        ["2026-11-24 05:59:59Z, 1s ago", "a1 version changed · to 1"],
+    ]
+    assert len(rows) == MAX_CHANGES
 
 
 def test_page_of_an_agent_has_its_changes_only() -> None:
@@ -190,8 +180,9 @@ def test_strip_has_the_time_since_the_last_change() -> None:
     site = replace(site_of(store, Thresholds(max_age=9000.0, health_interval=3000.0)), fleet_state=lambda: known)
     page = handle(site, get("/", accept=BROWSER), later).body.decode()
 
-    assert "Last hour: not ready 12m, ready 1m for 11m" in text_of(page)
-    assert '<rect class="warn" x="48" y="2" width="12" height="6"/>' in page
+    assert "Last hour: impaired 12m, ready 1m" in text_of(page)
+    assert '<rect class="warn" x="48" y="2" width="12" height="8"/>' in page
+    assert "] a1 not responding for 11m" in handle(site, get("/"), later).body.decode()
 
 
 # Parameters.
@@ -205,7 +196,7 @@ def test_strip_has_the_time_since_the_last_change() -> None:
         ("/?state=ready&state=not_live", ["s1", "c1"]),
         ("/?role=server", ["s1"]),
         ("/?cluster=default&role=client", ["c1"]),
-        ("/?agent=c1", ["c1"]),
+        ("/?agent=c1&agent=s1", ["s1", "c1"]),
     ],
 )
 def test_parameters_select_agents(target: str, names: list[str]) -> None:
@@ -215,7 +206,12 @@ def test_parameters_select_agents(target: str, names: list[str]) -> None:
 @pytest.mark.parametrize(
     ("target", "code", "problem"),
     [
-        ("/?agent=a9", 404, "unknown agent 'a9'"),
+        ("/?agent=a9&agent=s1", 404, "unknown agent 'a9'"),
+        ("/jobs?cluster=west", 404, "unknown cluster 'west' (known: default)"),
+        ("/jobs?state=lost", 400, "state must be down or starting or "),
+        ("/machines?page=-1", 400, "page must be a number below a million (got '-1')"),
+        (f"/machines?page={'9' * 5000}", 400, "page must be a number below a million"),
+        (f"/search?q={'x' * 301}", 400, "q must have at most 300 characters (got 301)"),
         ("/?cluster=west", 404, "unknown cluster 'west' (known: default)"),
         ("/?role=leader", 400, "role must be server or client (got 'leader')"),
         ("/?state=sad", 400, "state must be not_live or not_ready or unknown or ready (got 'sad')"),
@@ -238,11 +234,11 @@ def test_refresh_is_a_parameter(target: str, seconds: str) -> None:
 
 
 def test_links_keep_the_other_parameters() -> None:
-    page = page_of(mixed(), "/?role=server&refresh=off")
+    links = links_in(page_of(mixed(), "/machines?role=server&refresh=off&page=1"))
 
-    assert 'href="?role=server&amp;refresh=off&amp;state=not_live"' in page
-    assert 'href="?refresh=off"' in page
-    assert 'href="?agent=s1&amp;refresh=off"' in page
+    assert links["1 not responding"] == "machines?role=server&refresh=off&state=not_responding"
+    assert links["Status"] == "./?refresh=off"
+    assert links["s1"] == "./?agent=s1&refresh=off"
 
 
 def test_text_has_the_selected_agents() -> None:
@@ -265,7 +261,7 @@ def test_texts_of_agents_are_escaped() -> None:
 
     page = page_of(store, changes=changes)
 
-    assert "<script" not in page
+    assert "<script>" not in page
     assert text_of(page).count(MARKUP) >= 4
 
 
@@ -284,17 +280,18 @@ def test_page_has_no_secrets() -> None:
     assert b"hidden-" not in status(Store((named,), render_agent)).body
 
 
-@pytest.mark.parametrize("path", ["/", "/reasons", "/runbooks"])
-def test_page_allows_its_own_style_only(path: str) -> None:
+@pytest.mark.parametrize("path", ["/", "/?agent=a1", "/search?q=a", "/reasons", "/runbooks"])
+def test_page_allows_its_own_style_and_script_only(path: str) -> None:
     response = status(fleet("a1"), path)
     policy = response.all_headers["Content-Security-Policy"]
 
     assert response.media_type == "text/html; charset=utf-8"
-    assert re.match(r"default-src 'none'; style-src 'sha256-[\w+/]{43}='; ", policy)
+    assert re.match(r"default-src 'none'; style-src 'sha256-[\w+/]{43}='; script-src 'sha256-[\w+/]{43}='; ", policy)
     assert "frame-ancestors 'none'" in policy
     assert response.all_headers["X-Content-Type-Options"] == "nosniff"
     # A link loads nothing until somebody follows it. This guide is the only address outside the exporter.
     body = response.body.decode().replace(f'<a href="{OUTAGE_RECOVERY_GUIDE}">', "<a>")
+    body = body.replace('<script data-seconds="15">', "", 1)
     assert not re.search(r"<script|<style[^>]|\sstyle=|\son\w+=|(href|src)=.https?:", body)
 
 

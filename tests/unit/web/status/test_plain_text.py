@@ -106,7 +106,7 @@ def test_strips_are_of_clusters_and_of_agents_with_trouble() -> None:
         store.record(agent("c2"), reading)
     store.record(agent("c2"), failed(HEALTH))
 
-    assert block_of(store, "Last hour")[1:] == [f"  [{'!':>30}] c2 not ready for at least 0s"]
+    assert block_of(store, "Last hour")[1:] == [f"  [{'!':>30}] c2 not responding for at least 0s"]
 
 
 def test_single_agent_has_its_values() -> None:

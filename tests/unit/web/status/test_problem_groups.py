@@ -29,6 +29,15 @@ def test_cause_has_the_place_of_its_worst_effect_and_hides_no_effect():
     ]
 
 
+def test_effects_are_folded_under_their_cause_unless_they_are_grave():
+    [outage] = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}).problems.incidents
+    [dead_server] = overview_of(with_dead("s3")).problems.incidents
+
+    assert (outage.cause.tone, outage.tone) == ("warn", "bad")
+    assert [effect.is_grave for effect in outage.effects] == [True, False, False]
+    assert [effect.is_grave for effect in dead_server.effects] == [True]
+
+
 def test_problems_share_their_advice_and_keep_their_commands():
     problems = problems_of(nodes={REGION: judged(down("a"), down("b"))})
 

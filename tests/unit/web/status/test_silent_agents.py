@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
+
 from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
+from tests.support.html_pages import rows_of, tiles_of
 from tests.support.sentences import JOBS_NOT_MONITORED, SAFE_TO_STOP, WORKS
 from tests.support.situations import overview_of, with_dead
 
@@ -21,12 +24,12 @@ def status_of(watcher: Watcher, target: str = "/") -> str:
 def test_headline_names_a_lost_node_also_after_its_client_has_left_the_polls() -> None:
     watcher = Watcher().run()
     watcher.cluster.kill("c2")
-    assert status_of(watcher.run(3)) == "warning: Node c2 is lost"
+    assert status_of(watcher.run(3)) == "warning: Client c2 is lost"
 
     pass_time(watcher.cluster, 900)
 
     assert watcher.run(2).names == "s1 s2 s3 c1"
-    assert status_of(watcher) == "warning: Node c2 is lost"
+    assert status_of(watcher) == "warning: Client c2 is lost"
 
 
 def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
@@ -36,8 +39,8 @@ def test_replaced_client_that_is_still_polled_is_no_fault() -> None:
     page = text_of(watcher.run(2), accept="text/html")
 
     assert status_of(watcher) == f"ok: {WORKS}"
-    assert "5 of 5 agents ready, not counting 1 replaced or drained" in page
-    assert 'data-label="Clients">2 of 2 ready' in page
+    assert "Clients ✔ 2 of 2 ready Not counted: 1 replaced" in tiles_of(page)
+    assert rows_of(page, "Machines")[-1][:2] == ["c2", "– replaced"]
     assert status_of(watcher, "/?agent=c2") == "unknown: c2 is replaced"
     [line] = [line for line in text_of(watcher).splitlines() if line.startswith("CRITICAL c2 ready: unresponsive: ")]
     assert line.endswith("A new node has replaced it.")
@@ -52,7 +55,7 @@ def test_clients_behind_nat_are_one_group_and_not_dead() -> None:
 
     assert status_of(watcher) == "warning: The exporter cannot reach 2 clients"
     assert page.count("--nomad.discover-filter") == 1
-    assert '<tbody role="rowgroup" class="bad">' not in page
+    assert not re.search(r'class="[^"]*\bbad\b', page)
     assert status_of(watcher, "/?role=client").startswith("warning: ")
 
 
@@ -71,7 +74,7 @@ def test_page_of_a_client_has_only_its_own_node() -> None:
     watcher.cluster.stop_docker("c1")
     watcher.run(2)
 
-    assert status_of(watcher, "/?agent=c1") == "warning: Node c1 has an unhealthy driver"
+    assert status_of(watcher, "/?agent=c1") == "warning: Client c1 has an unhealthy driver"
     assert status_of(watcher, "/?agent=c2") == "ok: c2 is ready"
 
 
@@ -84,7 +87,8 @@ def test_dead_server_is_not_offered_as_safe_to_stop() -> None:
 
     assert watcher.get("/health/quorum?agent=s3").status_code == 200
     assert f"{SAFE_TO_STOP}: none" in text_of(watcher)
-    assert 'data-label="Safe to stop">already not responding' in text_of(watcher, accept="text/html")
+    assert "safe to stop" not in text_of(watcher, accept="text/html")
+    assert "<dd>already not responding" in text_of(watcher, "/?agent=s3", accept="text/html")
 
 
 def test_server_that_autopilot_has_removed_is_named() -> None:

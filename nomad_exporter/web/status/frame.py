@@ -1,0 +1,63 @@
+"""What all parts of the status page share in a browser: the menu, the search, the refresh and the foot."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.region_jobs import all_regions
+from nomad_exporter.server.http import HTTPError, Request, Response
+from nomad_exporter.web.route import Route
+from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.links import Links
+from nomad_exporter.web.status.names import region_name
+from nomad_exporter.web.status.times import time_text
+from nomad_exporter.web.templates import render_html
+
+DEFAULT_REFRESH = "15"
+"""The default of ``?refresh``, in seconds."""
+
+_REFRESH_CHOICES = {"off": "off", "5": "5 s", "15": "15 s", "60": "60 s"}
+"""The values of ``?refresh`` that the page offers, each with the text of its link."""
+
+
+@dataclass(frozen=True, slots=True)
+class Frame:
+    """The frame of the page that answers one request. Its foot links to the ``routes``."""
+
+    routes: Sequence[Route]
+    links: Links
+    refresh: str
+    """The seconds after which the page is refreshed, or ``off``."""
+    now: Instant
+
+    def render(self, template: str, **values: Any) -> Response:
+        """Render a template that extends ``frame.html``."""
+        page = render_html(
+            template,
+            links=self.links,
+            routes=[route for route in self.routes if route.title],
+            refresh=self.refresh,
+            refresh_links=self.links.choices("refresh", _REFRESH_CHOICES, DEFAULT_REFRESH),
+            region_name=region_name,
+            time=time_text(self.now.wall),
+            **values,
+        )
+        return page if self.refresh == "off" else page.with_header("Refresh", self.refresh)
+
+
+def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Frame:
+    """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``."""
+    links = Links(request, all_regions(site.store, site.discoveries), site.ui_urls)
+    return Frame(routes, links, _refresh(request), now)
+
+
+def _refresh(request: Request) -> str:
+    value = request.query_params.get("refresh", [DEFAULT_REFRESH])[0]
+    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
+    is_number = value.isascii() and value.isdigit() and len(value) <= 4
+    if value == "off" or (is_number and 1 <= int(value) <= 3600):
+        return value
+    raise HTTPError(400, f"refresh must be off or 1 to 3600 seconds (got {value!r})")

@@ -1,0 +1,63 @@
+"""The jobs of all regions with their statuses, as the status page lists them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.fleet_state import FleetState
+from nomad_exporter.conclusions.statuses import JobStatus, job_status
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.subject import JOBS
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
+
+_TONES = (*Tone, None)
+_RANKS = {status: _TONES.index(status.tone) for status in JobStatus}
+
+
+class ListedJob(NamedTuple):
+    """A job in the newest read of its region."""
+
+    region: RegionKey
+    judged: JudgedJob
+    status: JobStatus
+    is_outdated: bool
+
+    @property
+    def name(self) -> str:
+        """The namespace and the ID, as in ``shop/payments``."""
+        return str(self.judged.job.key)
+
+    @property
+    def summary(self) -> str:
+        """What was measured, as a fragment."""
+        summary = self.judged.verdict.summary
+        return f"when it was last read: {summary}" if self.is_outdated else summary
+
+
+class JobRow(NamedTuple):
+    """The row of a job."""
+
+    job: ListedJob
+    strip: Strip
+
+
+def find_jobs(regions: Iterable[RegionJobs]) -> list[ListedJob]:
+    """Return the jobs of these regions: by the tone of their status, the worst first, then by region and name."""
+    jobs = []
+    for entry in regions:
+        is_outdated = entry.outdated is not None
+        for judged in entry.last_known.by_key.values() if entry.last_known else ():
+            jobs.append(ListedJob(entry.region, judged, job_status(judged, is_outdated=is_outdated), is_outdated))
+    return sorted(jobs, key=lambda job: _RANKS[job.status])
+
+
+def job_row(job: ListedJob, fleet_state: FleetState, now: Instant) -> JobRow:
+    """Return the row of a job, whose status may have changed since the check that made ``fleet_state``."""
+    timeline = fleet_state.timeline_of(job.region, JOBS, job.judged.job.key)
+    timeline = timeline.after(job.status.text, job.status.tone, now)
+    return JobRow(job, build_strip([timeline], JOB_LABELS, now))

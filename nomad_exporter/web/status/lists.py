@@ -1,0 +1,192 @@
+"""The handlers of the lists for people: ``/jobs``, ``/machines``, and ``/search``, which has both."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.situation import Situation, in_clusters, whole_situation
+from nomad_exporter.conclusions.statuses import JobStatus, MachineStatus, Status
+from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.server.http import HTTPError, Request, Response
+from nomad_exporter.web.route import Route
+from nomad_exporter.web.selection import enum_parameter, first_value, require_clusters
+from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.frame import Frame, build_frame
+from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
+from nomad_exporter.web.status.links import Link
+from nomad_exporter.web.status.machines import Machine, find_machines
+from nomad_exporter.web.status.matching import matching_jobs, matching_machines, split_words
+from nomad_exporter.web.status.names import region_name
+from nomad_exporter.web.status.plain_text import render_lists_text
+from nomad_exporter.web.status.rows import MachineRow, machine_row
+from nomad_exporter.web.status.tiles import count_statuses
+from nomad_exporter.web.templates import accepts_html
+
+ROWS_PER_PAGE = 100
+
+Member = TypeVar("Member", Machine, ListedJob)
+Row = TypeVar("Row", MachineRow, JobRow)
+
+
+@dataclass(frozen=True, slots=True)
+class RowList(Generic[Row]):
+    """One page of a list."""
+
+    rows: Sequence[Row]
+    total: int
+    """The number of rows on all pages."""
+    page: int
+    gaps: Sequence[str]
+    """Why the list may be incomplete, in sentences."""
+
+    @property
+    def pages(self) -> int:
+        """The number of pages."""
+        return max(1, math.ceil(self.total / ROWS_PER_PAGE))
+
+
+def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+    """Return the jobs that ``?q``, ``?cluster`` and ``?state`` select. Raises HTTPError for an invalid parameter."""
+    frame = build_frame(routes, site, request, now)
+    regions = jobs_of_clusters(site, _clusters(site, request), now)
+    jobs = matching_jobs(find_jobs(regions), _words(request))
+    listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
+    filters = {"State": _status_choices(frame, jobs), "Cluster": frame.links.cluster_choices()}
+    return respond_with_lists(frame, "Jobs", jobs=listed, filters=filters)
+
+
+def machine_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+    """Return the machines that ``?q``, ``?cluster``, ``?role`` and ``?state`` select. Raises HTTPError."""
+    frame = build_frame(routes, site, request, now)
+    roles = enum_parameter(Role, "role", request.query_params)
+    situation = _situation(site, request, now)
+    machines = matching_machines(find_machines(situation), _words(request))
+    machines = [machine for machine in machines if not roles or machine.roles & roles]
+    listed = list_machines(situation, _with_status(machines, MachineStatus, request), _page(request))
+    filters = {
+        "Role": frame.links.choices("role", {"": "all", **{str(role): f"{role}s" for role in Role}}),
+        "State": _status_choices(frame, machines),
+        "Cluster": frame.links.cluster_choices(),
+    }
+    return respond_with_lists(frame, "Machines", machines=listed, filters=filters)
+
+
+def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
+    """Return the first jobs and the first machines that match ``?q``. Raises HTTPError for an invalid parameter."""
+    frame = build_frame(routes, site, request, now)
+    words = _words(request)
+    situation = _situation(site, request, now)
+    jobs = list_jobs(site, situation.jobs, matching_jobs(find_jobs(situation.jobs), words), 1, now)
+    machines = list_machines(situation, matching_machines(find_machines(situation), words), 1)
+    return respond_with_lists(frame, "Search", jobs=jobs, machines=machines)
+
+
+def jobs_of_clusters(site: Site, clusters: Collection[str], now: Instant) -> list[RegionJobs]:
+    """Return the jobs of each region of these clusters, or of all clusters if none is given."""
+    return [entry for entry in site.jobs(now) if not clusters or entry.region.cluster in clusters]
+
+
+def list_jobs(
+    site: Site, regions: Sequence[RegionJobs], jobs: Sequence[ListedJob], page: int, now: Instant
+) -> RowList[JobRow]:
+    """Return a page of some ``jobs`` of these ``regions``."""
+    page, shown = _slice(jobs, page)
+    fleet_state = site.fleet_state()
+    gaps = [
+        f"The jobs of {region_name(entry.region)} are not known, because {entry.known.cause}. {entry.known.remedy}"
+        for entry in regions
+        if isinstance(entry.known, JobsGap)
+    ]
+    return RowList([job_row(job, fleet_state, now) for job in shown], len(jobs), page, gaps)
+
+
+def list_machines(situation: Situation, machines: Sequence[Machine], page: int) -> RowList[MachineRow]:
+    """Return a page of some ``machines`` of a situation."""
+    page, shown = _slice(machines, page)
+    gaps = [
+        f"The exporter has no current list of the nodes of {region_name(region)}, so clients may be missing here."
+        for region, nodes in situation.nodes.items()
+        if not isinstance(nodes, JudgedNodes)
+    ]
+    return RowList([machine_row(machine, situation) for machine in shown], len(machines), page, gaps)
+
+
+def respond_with_lists(
+    frame: Frame,
+    heading: str,
+    *,
+    jobs: RowList[JobRow] | None = None,
+    machines: RowList[MachineRow] | None = None,
+    filters: Mapping[str, Sequence[Link]] | None = None,
+) -> Response:
+    """Return the page with these lists: HTML for browsers, text for other clients."""
+    if accepts_html(frame.links.request):
+        page = frame.render("lists.html", heading=heading, jobs=jobs, machines=machines, filters=filters or {})
+    else:
+        page = render_lists_text([(heading, []), *_text_sections(frame, jobs, machines)])
+    return page.with_header("Vary", "Accept")
+
+
+def _text_sections(
+    frame: Frame, jobs: RowList[JobRow] | None, machines: RowList[MachineRow] | None
+) -> Iterator[tuple[str, list[str]]]:
+    def name(member: Machine | ListedJob) -> str:
+        return f"{member.name} in {region_name(member.region)}" if frame.links.has_several_regions else member.name
+
+    if jobs:
+        lines = [f"{row.job.status.text:<16} {name(row.job)}: {row.job.summary}" for row in jobs.rows]
+        yield f"Jobs: {jobs.total} (page {jobs.page} of {jobs.pages})", [*jobs.gaps, *lines]
+    if machines:
+        lines = [f"{row.machine.status.text:<16} {name(row.machine)}: {row.role}" for row in machines.rows]
+        yield f"Machines: {machines.total} (page {machines.page} of {machines.pages})", [*machines.gaps, *lines]
+
+
+def _slice(members: Sequence[Member], page: int) -> tuple[int, Sequence[Member]]:
+    """Return the number of a page and its members. A list can shrink while its last page is open."""
+    page = max(1, min(page, math.ceil(len(members) / ROWS_PER_PAGE)))
+    return page, members[(page - 1) * ROWS_PER_PAGE : page * ROWS_PER_PAGE]
+
+
+def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
+    texts = {count.status.label: str(count) for count in count_statuses(members)}
+    return frame.links.choices("state", {"": f"all {len(members):,}", **texts})
+
+
+def _situation(site: Site, request: Request, now: Instant) -> Situation:
+    clusters = _clusters(site, request)
+    situation = whole_situation(site, now)
+    return in_clusters(situation, clusters) if clusters else situation
+
+
+def _clusters(site: Site, request: Request) -> Collection[str]:
+    clusters = request.query_params.get("cluster", [])
+    require_clusters(site, clusters)
+    return frozenset(clusters)
+
+
+def _words(request: Request) -> Sequence[str]:
+    return split_words(first_value(request, "q"))
+
+
+def _with_status(members: Sequence[Member], statuses: type[Status], request: Request) -> Sequence[Member]:
+    label = first_value(request, "state")
+    if not label:
+        return members
+    by_label = {status.label: status for status in statuses}
+    if label not in by_label:
+        raise HTTPError(400, f"state must be {' or '.join(by_label)} (got {label!r})")
+    return [member for member in members if member.status is by_label[label]]
+
+
+def _page(request: Request) -> int:
+    value = first_value(request, "page") or "1"
+    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
+    if not (value.isascii() and value.isdigit() and len(value) <= 6):
+        raise HTTPError(400, f"page must be a number below a million (got {value!r})")
+    return int(value)

@@ -1,0 +1,71 @@
+"""The content of the page of one machine: its problems with their effects, its facts and its past."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from nomad_exporter.conclusions.problems.find import find_problems
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.facts import machine_facts
+from nomad_exporter.web.status.machines import Machine
+from nomad_exporter.web.status.matching import fold
+from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, with_causes_and_effects
+from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
+from nomad_exporter.web.status.rows import MachineRow, machine_row
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MachinePage:
+    """The content of the page of a machine."""
+
+    row: MachineRow
+    problems: ProblemList
+    notices: ProblemList
+    facts: Mapping[str, str]
+    changes: Sequence[ChangeRow]
+
+
+def machines_named(machines: Sequence[Machine], name: str, clusters: Collection[str], region: str) -> list[Machine]:
+    """Return the machines that a link or a reader may mean. Another letter case counts only if the name is not found.
+
+    ``region`` decides between machines with the same name.
+    """
+    candidates = [machine for machine in machines if not clusters or machine.region.cluster in clusters]
+    folded = fold(name)
+    found = (
+        [machine for machine in candidates if machine.name == name]
+        or [machine for machine in candidates if name in machine.names]
+        or [machine for machine in candidates if folded in map(fold, machine.names)]
+    )
+    found = [machine for machine in found if machine.region.name == region] or found
+    # Within a region, only a listed agent can have the name of another machine's node.
+    if len({(machine.region, machine.name) for machine in found}) == 1:
+        return [max(found, key=lambda machine: machine.agent is not None)]
+    return found
+
+
+def build_machine_page(site: Site, machine: Machine, situation: Situation, *, has_all_rows: bool) -> MachinePage:
+    """Build the page of a machine of this situation. ``has_all_rows`` lists more of the effects of its problems."""
+    now = situation.now
+
+    def is_about_machine(problem: Problem) -> bool:
+        if problem.about.node:
+            return machine.node is not None and problem.about.node.id == machine.node.judged.node.id
+        is_about_agent = machine.agent is not None and problem.about.job_key is None
+        return is_about_agent and (problem.region.cluster, problem.name) == (machine.region.cluster, machine.name)
+
+    problems = with_causes_and_effects(find_problems(situation), is_about_machine)
+    faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
+    names = Names(entry.snapshot for entry in site.store.entries())
+    keys = [(machine.region.cluster, name) for name in machine.names]
+    return MachinePage(
+        row=machine_row(machine, situation),
+        problems=faults,
+        notices=notices,
+        facts=machine_facts(site, machine, now),
+        changes=recent_changes(site.recent_events(), keys, names, now),
+    )

@@ -1,0 +1,113 @@
+"""Machines: each agent joined with its node, so that the status page has one row and one status for both."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.conclusions.silent_clients import node_id_of
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.conclusions.statuses import MachineStatus, agent_status, node_status
+from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.verdicts.evaluate import Evaluation
+
+_ONLY_CLIENT = frozenset({Role.CLIENT})
+_ONLY_SERVER = frozenset({Role.SERVER})
+
+_NUMBER = re.compile(r"[0-9]+")
+
+
+class ListedNode(NamedTuple):
+    """A node in the newest list of its region."""
+
+    region: RegionKey
+    judged: JudgedNode
+    is_outdated: bool
+
+    @property
+    def status(self) -> MachineStatus:
+        """The status of the machine, as far as its node tells."""
+        return node_status(self.judged, is_outdated=self.is_outdated)
+
+
+class Machine(NamedTuple):
+    """A monitored agent, a node of a monitored region, or both."""
+
+    name: str
+    """The name of the agent, or else of the node."""
+    region: RegionKey
+    status: MachineStatus
+    agent: Evaluation | None
+    node: ListedNode | None
+
+    @property
+    def roles(self) -> frozenset[Role]:
+        """The roles under which the machine is counted. An agent whose role is not known may be a server."""
+        if self.agent is None:
+            return _ONLY_CLIENT
+        roles = self.agent.snapshot.known_roles or _ONLY_SERVER
+        return roles | _ONLY_CLIENT if self.node else roles
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """Its name, and the name of its node, which can differ if the configuration lists the agent."""
+        return (self.name, self.node.judged.node.name) if self.node else (self.name,)
+
+
+def find_machines(situation: Situation) -> list[Machine]:
+    """Return the machines of a situation: the worst first, then the servers, and then by name."""
+    nodes = {(node.region.cluster, node.judged.node.id): node for node in _listed_nodes(situation)}
+    machines = []
+    unidentified = []
+    for evaluation in situation.agents:
+        node_id = node_id_of(evaluation.snapshot)
+        if node_id:
+            machines.append(_join(evaluation, nodes.pop((evaluation.snapshot.agent.cluster, node_id), None), situation))
+        else:
+            unidentified.append(evaluation)
+
+    keys_by_name = _keys_by_name(nodes) if unidentified else {}
+    for evaluation in unidentified:
+        # An agent that has never answered has no node ID, so only its name can lead to its node.
+        key = keys_by_name.get(evaluation.snapshot.agent.key)
+        node = nodes.pop(key) if key and not evaluation.snapshot.roles else None
+        machines.append(_join(evaluation, node, situation))
+
+    machines += [Machine(node.judged.node.name, node.region, node.status, None, node) for node in nodes.values()]
+    return sorted(machines, key=_order)
+
+
+def _listed_nodes(situation: Situation) -> Iterator[ListedNode]:
+    for region, known in situation.nodes.items():
+        newest = known if isinstance(known, JudgedNodes) else known.outdated
+        for judged in filter(situation.has_node, newest.nodes if newest else ()):
+            yield ListedNode(region, judged, is_outdated=newest is not known)
+
+
+def _keys_by_name(nodes: Mapping[tuple[str, str], ListedNode]) -> Mapping[tuple[str, str], tuple[str, str]]:
+    return {(node.region.cluster, node.judged.node.name): key for key, node in nodes.items()}
+
+
+def _join(evaluation: Evaluation, node: ListedNode | None, situation: Situation) -> Machine:
+    snapshot = evaluation.snapshot
+    status = agent_status(evaluation, situation.silence_of(evaluation))
+    if node is None:
+        region = RegionKey(snapshot.agent.cluster, snapshot.known_region or UNKNOWN_REGION)
+        return Machine(snapshot.agent.name, region, status, evaluation, None)
+    # The agent's own answers are newer than a list that is out of date. A fault stays until a newer list ends it.
+    of_node = node.status
+    if of_node.rank < status.rank and (of_node.is_fault or not node.is_outdated):
+        status = of_node
+    return Machine(snapshot.agent.name, node.region, status, evaluation, node)
+
+
+def _order(machine: Machine) -> tuple[int, bool, str]:
+    name = _NUMBER.sub(_pad, machine.name.casefold())  # So that c2 comes before c10.
+    return machine.status.rank, Role.SERVER not in machine.roles, name
+
+
+def _pad(number: re.Match[str]) -> str:
+    return number[0].zfill(12)

@@ -1,0 +1,79 @@
+"""The search: which jobs and machines match the words that a reader has typed."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TypeVar
+
+from nomad_exporter.server.http import HTTPError
+from nomad_exporter.web.status.jobs import ListedJob
+from nomad_exporter.web.status.machines import Machine
+
+T = TypeVar("T")
+
+MAX_SEARCH_LENGTH = 300
+"""The maximum number of characters in a search."""
+
+_SHORT_ID = 8
+"""How many characters of a node ID Nomad's commands print."""
+
+
+def fold(text: str) -> str:
+    """Return a text in the form in which it is compared, so that letter case and the encoding of accents are equal."""
+    return unicodedata.normalize("NFKC", text).casefold()
+
+
+def split_words(text: str) -> Sequence[str]:
+    """Return the words of a search. Raises HTTPError if the text is too long."""
+    if len(text) > MAX_SEARCH_LENGTH:
+        raise HTTPError(400, f"q must have at most {MAX_SEARCH_LENGTH} characters (got {len(text)})")
+    return list(dict.fromkeys(fold(text).split()))
+
+
+def matching_jobs(jobs: Sequence[ListedJob], words: Sequence[str]) -> Sequence[ListedJob]:
+    """Return the jobs that match all ``words``. A word is a part of ``namespace/ID``, or a cluster or a region."""
+    return _matching(jobs, words, lambda job: (job.name, job.judged.job.key.id), lambda job: job.region)
+
+
+def matching_machines(machines: Sequence[Machine], words: Sequence[str]) -> Sequence[Machine]:
+    """Return the machines that match all ``words``. A word is a part of a name, or the whole of another fact."""
+    return _matching(machines, words, lambda machine: machine.names, _facts_of_machine)
+
+
+def _facts_of_machine(machine: Machine) -> Iterator[str]:
+    yield from machine.region
+    if machine.agent:
+        yield machine.agent.snapshot.agent.address.host
+    if machine.node:
+        node = machine.node.judged.node
+        yield from (node.id, node.id[:_SHORT_ID], node.address, *node.group)
+
+
+def _matching(
+    items: Sequence[T],
+    words: Sequence[str],
+    names_of: Callable[[T], Iterable[str]],
+    facts_of: Callable[[T], Iterable[str]],
+) -> Sequence[T]:
+    """Return the matching items in their order, but those first whose name is the whole search."""
+    if not words:
+        return items
+    whole_search = " ".join(words)
+    exact: list[T] = []
+    others: list[T] = []
+    for item in items:
+        names = _lines(names_of(item))
+        if f"\n{whole_search}\n" in names:
+            exact.append(item)
+            continue
+        # A fact must match as a whole. Otherwise "c1" would find every client in the datacenter "dc1".
+        facts = _lines(facts_of(item))
+        if all(word in names or f"\n{word}\n" in facts for word in words):
+            others.append(item)
+    return exact + others
+
+
+def _lines(texts: Iterable[str]) -> str:
+    """Return the folded texts, each between two line breaks. No word of a search has a line break."""
+    return fold("\n".join(("", *texts, "")))

@@ -1,0 +1,159 @@
+"""The tiles of the status page: how many servers, clients and jobs are well, and what the others are."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+from typing import NamedTuple
+
+from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Kind, Severity
+from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.conclusions.statuses import Status
+from nomad_exporter.nodes.judge.verdict import JudgedNodes
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.web.status.headline import title
+from nomad_exporter.web.status.jobs import ListedJob
+from nomad_exporter.web.status.machines import Machine
+from nomad_exporter.web.status.problem_groups import TONES
+
+
+class Area(Enum):
+    """What a tile counts. The value is the role of these machines."""
+
+    SERVERS = Role.SERVER
+    CLIENTS = Role.CLIENT
+    JOBS = None
+
+
+_AREAS_OF_KINDS: Mapping[Kind, Sequence[Area]] = {
+    Kind.NOT_DISCOVERED: tuple(Area),
+    Kind.DISCOVERY_FAILING: (Area.SERVERS, Area.CLIENTS),
+    Kind.AGENTS_REFUSED: (Area.SERVERS, Area.CLIENTS),
+    Kind.NODE_ID_SHARED: (Area.CLIENTS,),
+    Kind.NODES_UNREAD: (Area.CLIENTS,),
+    Kind.NODES_NOT_MONITORED: (Area.CLIENTS,),
+    Kind.SCHEDULING_STALLED: (Area.JOBS,),
+    Kind.JOBS_UNREAD: (Area.JOBS,),
+    Kind.JOBS_INCOMPLETE: (Area.JOBS,),
+    Kind.JOBS_NOT_MONITORED: (Area.JOBS,),
+    Kind.CHECKS_UNKNOWN: (Area.JOBS,),
+    Kind.CHECKS_NOT_MONITORED: (Area.JOBS,),
+}
+"""The areas of the problems of a whole region. Any other problem of a whole region concerns its servers."""
+
+
+class Count(NamedTuple):
+    """How many machines or jobs have a status."""
+
+    status: Status
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.number:,} {self.status.text}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Tile:
+    """The state of the servers, the clients or the jobs."""
+
+    area: Area
+    tone: Tone | None
+    """The tone of the area's worst problem. None if the area has neither a problem nor a member in service."""
+
+    value: str
+    """How many members in service are well, as in ``2 of 3``, or why there is no such number."""
+
+    unit: str
+    """What follows the numbers, such as ``ready``."""
+
+    others: Sequence[Count]
+    """The members in service that are not well."""
+
+    not_counted: Sequence[Count]
+    """The members that are not in service."""
+
+    note: str
+    """The worst problem that no count shows, such as a lost quorum. Empty if there is none."""
+
+
+def count_statuses(members: Iterable[Machine | ListedJob]) -> list[Count]:
+    """Return the number of members with each status that occurs, the worst first."""
+    numbers = Counter(member.status for member in members)
+    counts = [Count(status, number) for status, number in numbers.items()]
+    return sorted(counts, key=lambda count: count.status.rank)
+
+
+def areas_of(problem: Problem) -> Sequence[Area]:
+    """Return whether a problem concerns servers, clients or jobs."""
+    if problem.about.job_key:
+        return (Area.JOBS,)
+    if problem.about.node or problem.about.is_only_client:
+        return (Area.CLIENTS,)
+    return _AREAS_OF_KINDS.get(problem.kind, (Area.SERVERS,))
+
+
+def build_tiles(
+    situation: Situation, problems: Sequence[Problem], machines: Sequence[Machine], jobs: Sequence[ListedJob]
+) -> list[Tile]:
+    """Return the tile of each area. The ``problems`` are sorted, the worst first."""
+    has_list = {
+        Area.SERVERS: False,
+        Area.CLIENTS: any(isinstance(nodes, JudgedNodes) for nodes in situation.nodes.values()),
+        Area.JOBS: any(entry.last_known for entry in situation.jobs),
+    }
+    shown = [
+        problem for problem in problems if problem.severity is not Severity.NOTICE or problem.kind in NOT_MONITORED
+    ]
+    tiles = []
+    for area in Area:
+        members = jobs if area is Area.JOBS else [machine for machine in machines if area.value in machine.roles]
+        own_problems = [problem for problem in shown if area in areas_of(problem)]
+        tiles.append(_build_tile(area, count_statuses(members), own_problems, situation, has_list=has_list[area]))
+    return tiles
+
+
+def _build_tile(
+    area: Area, counts: Sequence[Count], problems: Sequence[Problem], situation: Situation, *, has_list: bool
+) -> Tile:
+    in_service = [count for count in counts if count.status.is_in_service]
+    others = [count for count in in_service if count.status.tone is not Tone.OK]
+    total = sum(count.number for count in in_service)
+    well = total - sum(count.number for count in others)
+    tone = _find_tone(problems, others, has_well=well > 0)
+
+    if any(count.status.tone is not Tone.UNKNOWN for count in in_service):
+        value = f"{well:,} of {total:,}"
+        unit = "OK" if area is Area.JOBS else "ready"
+    else:
+        value = _explain_lack_of_numbers(tone, has_list=has_list or bool(counts))
+        unit = ""
+    not_counted = [count for count in counts if not count.status.is_in_service]
+    note = _find_note(problems, situation)
+    return Tile(area=area, tone=tone, value=value, unit=unit, others=others, not_counted=not_counted, note=note)
+
+
+def _find_tone(problems: Sequence[Problem], others: Sequence[Count], *, has_well: bool) -> Tone | None:
+    if problems and problems[0].severity in TONES:
+        return TONES[problems[0].severity]
+    # A machine with both roles is counted in two tiles, but its problem belongs to only one of them.
+    if others and others[0].status.tone:
+        return Tone.WARN if others[0].status.is_fault else Tone.UNKNOWN
+    return Tone.OK if has_well else None
+
+
+def _explain_lack_of_numbers(tone: Tone | None, *, has_list: bool) -> str:
+    if tone:
+        return "Unknown"
+    return "None" if has_list else "Not monitored"
+
+
+def _find_note(problems: Sequence[Problem], situation: Situation) -> str:
+    of_regions = [problem for problem in problems if not problem.name]
+    if not of_regions:
+        return ""
+    alike = [problem for problem in of_regions if problem.kind is of_regions[0].kind]
+    return title(alike, has_several_regions=situation.has_several_regions)

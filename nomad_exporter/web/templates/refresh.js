@@ -1,0 +1,48 @@
+// Refresh the page in place, so that it keeps a half-typed search and its unfolded parts, and outlives a restart of the
+// exporter. Without this script, the header Refresh reloads the page.
+const interval = 1000 * document.currentScript.dataset.seconds;
+const timeout = 30000;
+
+async function fetchPage() {
+  // fetch refuses a URL with a password, which location.href may have.
+  const url = location.origin + location.pathname + location.search;
+  const response = await fetch(url, {headers: {Accept: "text/html"}, signal: AbortSignal.timeout(timeout)});
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (!page.getElementById("stale")) {
+    throw new Error("The response is no status page.");
+  }
+  return page;
+}
+
+function show(page) {
+  for (const old of document.querySelectorAll("details[data-chosen]")) {
+    const details = page.getElementById(old.id);
+    if (details) {
+      details.open = old.open;
+      details.dataset.chosen = "";
+    }
+  }
+  document.title = page.title;
+  document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
+  document.querySelector("main").replaceWith(page.querySelector("main"));
+}
+
+function showAsStale() {
+  document.title = "? The exporter does not respond";
+  document.querySelector("link[rel=icon]").href = "data:,";
+  document.getElementById("stale").hidden = false;
+}
+
+async function refresh() {
+  await fetchPage().then(show).catch(showAsStale);
+  setTimeout(refresh, interval);
+}
+
+addEventListener("click", (event) => {
+  event.target.closest("summary")?.parentElement.setAttribute("data-chosen", "");
+});
+
+addEventListener("load", () => {
+  setTimeout(() => window.stop()); // Cancel the reload that the header has planned.
+  setTimeout(refresh, interval);
+});

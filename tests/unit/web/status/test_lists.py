@@ -1,0 +1,113 @@
+"""The lists of jobs and of machines, and the search."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+import pytest
+
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.web.routes import build_routes
+from nomad_exporter.web.status.lists import ROWS_PER_PAGE
+from tests.support.html_pages import html_of, links_in, names_in, text_of
+from tests.support.node_lists import down, node, site_with_nodes
+from tests.support.pages import NOW, get, handle
+from tests.support.region_jobs import gap, given_up, read, service, site_with
+
+JOBS = site_with(read(service("shop/Payments"), service("shop/Straße"), service("lab/café"), given_up("lab/pay-old")))
+
+MACHINES = site_with_nodes(
+    node("c1"),
+    down("c10"),
+    node("Worker-7", id="5f0c6e1a-93b7-4c52", address="10.0.0.7", pool="spot"),
+    node("worker-70", address="10.0.0.70", datacenter="dc2"),
+)
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("PAY", ["lab/pay-old", "shop/Payments"]),
+        ("  pay   SHOP ", ["shop/Payments"]),
+        ("shop/pay", ["shop/Payments"]),
+        ("STRASSE", ["shop/Straße"]),
+        ("CAFE\u0301", ["lab/café"]),
+        (".*", []),
+    ],
+)
+def test_search_finds_jobs_in_any_letter_case(words, expected):
+    assert names_in(html_of(JOBS, f"/search?q={quote(words)}"), "Jobs") == expected
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("C1", ["c1", "c10"]),
+        ("worker", ["Worker-7", "worker-70"]),
+        ("worker dc2", ["worker-70"]),
+        ("spot", ["Worker-7"]),
+        ("10.0.0.7", ["Worker-7"]),
+        ("5F0C6E1A", ["Worker-7"]),
+    ],
+)
+def test_search_finds_machines_by_a_part_of_their_name_or_a_whole_fact(words, expected):
+    assert names_in(html_of(MACHINES, f"/search?q={quote(words)}")) == expected
+
+
+def test_one_search_has_both_lists_also_as_text():
+    site = site_with(read(service("shop/a1-exporter")))
+
+    assert handle(site, get("/search?q=A1"), NOW).body.decode().splitlines() == [
+        "Search",
+        "",
+        "Jobs: 1 (page 1 of 1)",
+        "  running          shop/a1-exporter: 2 of 2 running",
+        "",
+        "Machines: 1 (page 1 of 1)",
+        "  ready            a1: client",
+    ]
+
+
+def test_words_of_a_search_stay_text():
+    words = '"><script>x</script>'
+    page = html_of(JOBS, f"/search?q={quote(words)}&refresh=off")
+
+    assert "<script" not in page
+    assert f"Search: {words}" in text_of(page)
+
+
+def test_every_job_is_on_exactly_one_page():
+    names = [f"shop/job-{number:03}" for number in range(2 * ROWS_PER_PAGE + 1)]
+    site = site_with(read(*map(service, names)))
+
+    listed = []
+    link = links_in(html_of(site, "/search?q=job"))["More jobs"]
+    while link:
+        page = html_of(site, f"/{link}")
+        listed += names_in(page, "Jobs")
+        link = links_in(page).get("Next")
+
+    assert listed == names
+    assert names_in(html_of(site, "/jobs?page=99"), "Jobs") == names[-1:]
+
+
+def test_filters_count_what_they_list():
+    links = links_in(html_of(JOBS, "/jobs"))
+
+    assert names_in(html_of(JOBS, f"/{links['1 down']}"), "Jobs") == ["lab/pay-old"]
+    assert len(names_in(html_of(JOBS, f"/{links['3 running']}"), "Jobs")) == 3
+
+
+def test_list_says_which_region_it_lacks():
+    site = site_with(read(service()), gap(GapReason.UNREAD, RegionKey("default", "west")))
+
+    for target in ("/jobs", "/search?q=x"):
+        assert "The jobs of default/west are not known, because the cause. The remedy." in html_of(site, target)
+
+
+def test_metrics_keep_a_path_that_a_list_also_has():
+    routes = build_routes("/jobs")
+
+    assert [route.title for route in routes if route.path == "/jobs"] == ["Metrics"]
+    assert {"/", "/machines"} <= {route.path for route in routes}

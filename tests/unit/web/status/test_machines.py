@@ -1,0 +1,151 @@
+"""Machines: an agent and its node are one row with one status, and the tiles count these rows."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.jobs.judge.region import GapReason
+from nomad_exporter.nodes.read.node import Drain
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.web.status.machines import find_machines
+from tests.support.clusters import pass_time
+from tests.support.discovery import Watcher
+from tests.support.fleets import client, cluster
+from tests.support.html_pages import html_of, links_in, rows_of, text_of, tiles_of
+from tests.support.node_lists import REGION, down, judged, node, site_with_nodes, with_docker_down
+from tests.support.pages import fleet, site_of
+from tests.support.region_jobs import gap, read, service
+from tests.support.situations import overview_of, situation_of, with_dead
+
+UI = {RegionKey("default", ""): "https://nomad.example.org"}
+
+
+def page_of(watcher, target="/"):
+    return watcher.get(target, accept="text/html").body.decode()
+
+
+def statuses(page):
+    return {name: status[2:] for name, status, *_ in rows_of(page, "Machines")}
+
+
+@pytest.mark.parametrize(
+    ("fault", "status"),
+    [("kill", "lost"), ("stop_docker", "unhealthy driver"), ("drain", "ineligible")],
+)
+def test_client_has_one_row_whose_status_the_tile_and_its_link_count(fault, status):
+    watcher = Watcher().run()
+    getattr(watcher.cluster, fault)("c2")
+    page = page_of(watcher.run(3))
+
+    assert [row[0] for row in rows_of(page, "Machines")] == ["c2", "s1", "s2", "s3", "c1"]
+    assert statuses(page)["c2"] == status
+    assert tiles_of(page)[1].endswith(f" 1 of 2 ready 1 {status}")
+    assert statuses(page_of(watcher, f"/{links_in(page)[f'1 {status}']}")) == {"c2": status}
+
+
+def test_lost_client_keeps_its_row_and_its_page_when_it_is_no_longer_polled():
+    watcher = Watcher().run()
+    watcher.cluster.kill("c2")
+    watcher.run(3)
+    pass_time(watcher.cluster, 900)
+
+    assert "c2" not in watcher.run(2).names
+    assert statuses(page_of(watcher))["c2"] == "lost"
+    text = text_of(page_of(watcher, "/?agent=c2"))
+    assert "c2 ✖ lost" in text
+    assert "nomad node status" in text
+    assert "does not poll this client" in text
+
+
+@pytest.mark.parametrize(
+    ("listed", "fresh", "outdated"),
+    [
+        (node("x"), "ready", "unknown"),
+        (node("x", draining=True), "draining", "unknown"),
+        (with_docker_down("x"), "unhealthy driver", "unhealthy driver"),
+        (down("x"), "lost", "lost"),
+        (down("x", eligible=False, last_drain=Drain(is_complete=True)), "drained", "drained"),
+    ],
+)
+def test_list_that_is_out_of_date_keeps_its_faults_and_proves_no_health(listed, fresh, outdated):
+    def status_with(nodes):
+        [machine] = [each for each in find_machines(situation_of(nodes={REGION: nodes})) if each.name == "x"]
+        return machine.status.text
+
+    assert status_with(judged(listed)) == fresh
+    assert status_with(NodesGap(outdated=judged(listed))) == outdated
+
+
+def test_client_that_answers_is_ready_although_the_list_is_out_of_date():
+    agents = {**cluster(3), "c1": client(texts={"client.node_id": "n1"})}
+    nodes = {REGION: NodesGap(outdated=judged(node("other-name", id="n1")))}
+
+    machines = find_machines(situation_of(agents, nodes=nodes))
+
+    assert [(each.names, each.status.text) for each in machines if each.node] == [(("c1", "other-name"), "ready")]
+
+
+def test_listed_agent_that_has_never_answered_is_joined_with_the_node_of_its_name():
+    site = site_with_nodes(down("c2"))
+    site.store.replace([entry.snapshot.agent for store in (site.store, fleet("c2")) for entry in store.entries()])
+
+    assert statuses(html_of(site)) == {"c2": "lost", "a1": "ready"}
+
+
+@pytest.mark.parametrize(
+    ("fleet", "fields", "expected"),
+    [
+        (None, {"jobs": [read(service())]}, [("ok", "3 of 3"), ("ok", "1 of 1"), ("ok", "1 of 1")]),
+        (with_dead("s3"), {"jobs": [read()]}, [("warn", "2 of 3"), ("ok", "1 of 1"), (None, "None")]),
+        (cluster(3, monitor=[1]), {}, [("unknown", "1 of 1"), (None, "Not monitored"), (None, "Not monitored")]),
+        (
+            cluster(3),
+            {"nodes": {REGION: NodesGap()}, "jobs": [gap(GapReason.UNREAD)]},
+            [("ok", "3 of 3"), ("unknown", "Unknown"), ("unknown", "Unknown")],
+        ),
+        (
+            None,
+            {"jobs": [read(service(), critical=("shop/missing",))]},
+            [("ok", "3 of 3"), ("ok", "1 of 1"), ("bad", "1 of 1")],
+        ),
+    ],
+)
+def test_tile_is_green_only_if_its_members_were_measured_and_have_no_problem(fleet, fields, expected):
+    assert [(tile.tone, tile.value) for tile in overview_of(fleet, **fields).tiles] == expected
+
+
+def test_page_of_a_machine_shows_what_its_fault_causes():
+    watcher = Watcher().run()
+    watcher.cluster.kill("s3.global")
+    watcher.cluster.kill("c2")
+    text = text_of(page_of(watcher.run(3), "/?agent=s3"))
+
+    assert "As a result: ▲ Cluster default/global cannot lose another server" in text
+    assert "c2" not in text
+
+
+@pytest.mark.parametrize("name", ["c1", "C1"])
+def test_name_of_a_machine_may_have_any_letter_case(name):
+    assert "<title>✔ c1: ready</title>" in html_of(site_with_nodes(node("c1"), node("c10")), f"/?agent={name}")
+
+
+def test_unknown_machine_leads_to_similar_names():
+    page = html_of(site_with_nodes(node("web-1"), node("db-1")), "/?agent=web", status=404)
+
+    assert "No machine is known as web" in text_of(page)
+    assert statuses(page) == {"web-1": "ready"}
+    assert "No machine was found" in html_of(site_of(fleet()), "/?agent=web", status=404)
+
+
+def test_machines_link_to_nomad_only_if_its_address_is_known():
+    site = site_with_nodes(node("c1", id="a/b?c"))
+    linked = replace(site, ui_urls=UI)
+
+    assert "Open in Nomad" not in links_in(html_of(site, "/?agent=c1"))
+    for page, text in ((html_of(linked, "/?agent=c1"), "Open in Nomad"), (html_of(linked, "/search?q=c1"), "Nomad ↗")):
+        assert links_in(page)[text] == "https://nomad.example.org/ui/clients/a%2Fb%3Fc?region=global"
+    server = links_in(html_of(linked, "/?agent=a1"))["Open in Nomad"]
+    assert server == "https://nomad.example.org/ui/servers/bacon-mac.global?region=global"
