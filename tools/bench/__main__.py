@@ -31,6 +31,7 @@ from tools.bench import (
     rule_cost,
     rule_series,
     serving,
+    status_page,
 )
 from tools.bench.polling import Figures, measure_fleet, measure_requests
 from tools.bench.rest import measure_rest
@@ -307,6 +308,11 @@ def _measure_discovered_tables(arguments: argparse.Namespace) -> dict[str, Table
     return {"Discovered clients": measure_discovered(arguments.discovered, arguments.repeats, arguments.other)}
 
 
+def _measure_status_tables(arguments: argparse.Namespace) -> dict[str, Table]:
+    with status_page.running_exporter(SERVER, CLIENT) as exporter:
+        return {"Status page": repeat_together(partial(status_page.measure, exporter), arguments.repeats)}
+
+
 def _measure_job_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return {
         "Jobs": measure_jobs(arguments.jobs, arguments.repeats),
@@ -335,6 +341,8 @@ def _measure_panel_tables(arguments: argparse.Namespace) -> dict[str, Table]:
 def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     if arguments.only_discovered:
         return _measure_discovered_tables(arguments)
+    if arguments.only_status:
+        return _measure_status_tables(arguments)
     if arguments.only_jobs:
         return _measure_job_tables(arguments)
     if arguments.only_checks:
@@ -346,6 +354,7 @@ def _measure_tables(arguments: argparse.Namespace) -> dict[str, Table]:
     return (
         _measure_agent_tables(arguments)
         | _measure_discovered_tables(arguments)
+        | _measure_status_tables(arguments)
         | _measure_job_tables(arguments)
         | _measure_rule_tables(arguments)
         | _measure_panel_tables(arguments)
@@ -370,6 +379,7 @@ def main() -> None:
     parser.add_argument("--rule-clients", type=int, default=5000, help="size of the fleet for the table about rules")
     only = parser.add_mutually_exclusive_group()
     only.add_argument("--only-discovered", action="store_true", help="measure only the table about discovered fleets")
+    only.add_argument("--only-status", action="store_true", help="measure only the table about the status page")
     only.add_argument("--only-jobs", action="store_true", help="measure only the tables about jobs")
     only.add_argument("--only-checks", action="store_true", help="measure only the table about service checks")
     only.add_argument("--only-rules", action="store_true", help="measure only the table about rules")

@@ -8,7 +8,7 @@ import math
 import re
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -68,20 +68,30 @@ class _Scrapes:
 
 
 @contextmanager
-def running_setup(server: str, client: str, size: int, churn: int = 0, build: Path | None = None) -> Iterator[Setup]:
-    """Run a recorded server, recorded clients and an exporter with default settings, once that exporter is ready.
+def running_setup(
+    server: str,
+    client: str,
+    size: int,
+    churn: int = 0,
+    build: Path | None = None,
+    *,
+    make_region: Callable[[str, int, int, int], Region] = Region,
+    flags: Sequence[str] = (),
+) -> Iterator[Setup]:
+    """Run a recorded server, recorded clients and an exporter with these ``flags``, once that exporter is ready.
 
     An exporter that is overloaded may never become ready, and is then used after ``MAX_READY_SECONDS``.
     """
     for number in range(size):
         listed_node(number)  # Fill the cache now, so that the exporter does not wait for it.
     with fleet.controlled(client) as clients, TemporaryDirectory() as folder:
-        region = Region(server, clients.port, size, churn)
+        region = make_region(server, clients.port, size, churn)
         config = Path(folder, "discover.yml")
         config.write_text(json.dumps({"discover": [{"address": region.url}]}))
         began = time.monotonic()
         variables = variables_of_build(build)
-        with region.running(), on_core(0), running("--config.file", str(config), env=variables) as exporter, on_core(1):
+        arguments = ("--config.file", str(config), *flags)
+        with region.running(), on_core(0), running(*arguments, env=variables) as exporter, on_core(1):
             seconds_to_ready = _wait_until_ready(exporter, began)
             time.sleep(SETTLE_SECONDS)
             yield Setup(exporter, region, clients, size, seconds_to_ready)

@@ -17,7 +17,7 @@ from tools.bench.server import GZIP_LEVEL, Server, format_response
 _JOBS_INDEX = "/v1/jobs?namespace=*&per_page=1"
 """The request with which a read begins, unless the exporter has no list of jobs or a list that is too old."""
 
-_ABOUT_JOBS = ("/v1/job", "/v1/allocations", "/v1/deployments", "/v1/evaluations")
+ABOUT_JOBS = ("/v1/job", "/v1/allocations", "/v1/deployments", "/v1/evaluations")
 
 
 @dataclass
@@ -75,7 +75,7 @@ class JobsServer(Server):
         with self._lock:
             self.requests += 1
             self.sent_bytes += len(response)
-            if target.startswith(_ABOUT_JOBS):
+            if target.startswith(ABOUT_JOBS):
                 self.newest_read.requests += 1
                 self.newest_read.sent_bytes += len(response)
         return response
