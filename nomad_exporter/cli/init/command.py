@@ -98,7 +98,7 @@ def _init(
 ) -> int:
     """Write the files, print the next commands, and return the exit code."""
     from nomad_exporter.cli.init.files import build_files, read_rule_changes, select_updated
-    from nomad_exporter.cli.init.next_steps import format_next_steps
+    from nomad_exporter.cli.init.next_steps import STEPS_AFTER_UPDATE, format_next_steps
     from nomad_exporter.cli.init.settings import check_paths, load_without_token
     from nomad_exporter.cli.init.survey import survey_clusters
     from nomad_exporter.cli.init.warnings import list_warnings
@@ -123,9 +123,12 @@ def _init(
     outcomes = write_files(directory, files, replaceable=replaceable)
 
     click.echo(format_outcomes(directory, outcomes))
-    is_listed_in_file = bool(file.agents or file.seeds)
-    flags = context.meta[_EXPORTER_FLAGS]
-    click.echo(format_next_steps(directory, endpoint, clusters, flags, is_listed_in_file=is_listed_in_file))
+    if update:
+        click.echo(STEPS_AFTER_UPDATE)
+    else:
+        is_listed_in_file = bool(file.agents or file.seeds)
+        flags = context.meta[_EXPORTER_FLAGS]
+        click.echo(format_next_steps(directory, endpoint, clusters, flags, is_listed_in_file=is_listed_in_file))
     # The warnings come last, so that they have not scrolled out of sight.
     print_warnings(config.warnings)
     print_warnings(list_warnings(endpoint, clusters, outcomes))

@@ -1,10 +1,13 @@
-"""The commands that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell."""
+"""The steps that ``init`` prints. Explanations are shell comments, and paths are quoted for a shell.
+
+The numbers, titles and commands are those of docs/getting-started.md, so that a user can follow either.
+"""
 
 from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import quote_plus
@@ -22,28 +25,66 @@ SUGGESTED_TOKEN_FILE = Path("nomad-token")
 SUGGESTED_JOBS_TOKEN_FILE = Path("nomad-jobs-token")
 """Where the jobs token goes in the same case."""
 
+STEPS_AFTER_UPDATE = """\
+# If Prometheus, Alertmanager or Grafana reads copies of the replaced files, copy the files again.
+# Then reload Prometheus and Alertmanager.
+"""
+"""What is left to do after ``--update``, when all programs are already set up."""
+
+_INTRODUCTION = """\
+# Next steps. You have installed the exporter (step 1), and written the setup files (step 2).
+# Run one step at a time, in this terminal."""
+
+_FIRST_STEP = 3
+
+_BROKEN_JOB = """\
+job "exporter-test" {
+  datacenters = ["nowhere"]
+  group "test" {
+    task "test" {
+      driver = "exec"
+      config {
+        command = "/bin/true"
+      }
+    }
+  }
+}"""
+
 
 def format_next_steps(
     directory: Path, endpoint: Endpoint, clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool
 ) -> str:
-    """Return the steps from the written files to a running setup.
+    """Return the steps from the written files to a first notification.
 
     ``flags`` are the words on the command line that set the exporter's settings.
     ``is_listed_in_file`` says whether the configuration file lists the agents, so that flags about agents do not apply.
     """
-    steps = []
-    for cluster in clusters:
-        if cluster.may_have_acls:
-            steps.append(_create_tokens(directory, cluster, is_listed_in_file=is_listed_in_file))
-    steps += [
-        _start_exporter(endpoint, clusters, flags, is_listed_in_file=is_listed_in_file),
-        _start_prometheus(directory),
-        _start_alertmanager(directory),
-        _load_dashboards(directory),
-    ]
-    paragraphs = ["# Next steps. Each program needs its own terminal. docs/getting-started.md explains each step."]
-    paragraphs += ["\n".join(lines) for lines in steps]
+    steps = {
+        "Create the tokens": _create_tokens(directory, clusters, is_listed_in_file=is_listed_in_file),
+        "Start the exporter": _start_exporter(clusters, flags, is_listed_in_file=is_listed_in_file),
+        "Read the status page": _read_status_page(endpoint),
+        "Start Prometheus": _start_prometheus(directory),
+        "Start Alertmanager": _start_alertmanager(directory),
+        "Open the dashboards": _open_dashboards(directory),
+        "Break something": _break_something(clusters),
+    }
+    paragraphs = [_INTRODUCTION]
+    for number, (title, lines) in enumerate(steps.items(), _FIRST_STEP):
+        paragraphs.append("\n".join([f"# {number}. {title}", *lines]))
     return "\n\n".join(paragraphs) + "\n"
+
+
+def _create_tokens(directory: Path, clusters: Sequence[Cluster], *, is_listed_in_file: bool) -> Iterator[str]:
+    for cluster in clusters:
+        if not cluster.may_have_acls:
+            yield f"# The cluster {cluster.name} has no ACLs, so it needs no tokens."
+            continue
+        suggested = _suggest_files(cluster, is_listed_in_file=is_listed_in_file)
+        yield from _create_tokens_of(cluster, directory, suggested)
+        if is_listed_in_file:
+            yield from _edit_configuration(cluster, suggested)
+        else:
+            yield from _export_settings(cluster, suggested)
 
 
 def _suggest_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Path]:
@@ -62,14 +103,14 @@ def _suggest_files(cluster: Cluster, *, is_listed_in_file: bool) -> dict[str, Pa
     return {key: Path.cwd() / f"{file}-{quote_plus(cluster.name)}" for key, file in suggested.items()}
 
 
-def _create_tokens(directory: Path, cluster: Cluster, *, is_listed_in_file: bool) -> Iterator[str]:
-    environment = "with its address in NOMAD_ADDR and its management token in NOMAD_TOKEN"
+def _create_tokens_of(cluster: Cluster, directory: Path, suggested: Mapping[str, Path]) -> Iterator[str]:
+    environment = "with its address in NOMAD_ADDR, and put in its management token"
     if cluster.has_acls:
         yield f"# The cluster {cluster.name} has ACLs. Run this {environment}:"
     else:
         yield f"# If the cluster {cluster.name} has ACLs, run this {environment}:"
+    yield "export NOMAD_TOKEN=YOUR_MANAGEMENT_TOKEN"
     credentials = [agent.credentials for agent in cluster.agents]
-    suggested = _suggest_files(cluster, is_listed_in_file=is_listed_in_file)
     token_files = {each.token_file or suggested["token_file"] for each in credentials}
     yield from _apply_policy("nomad-exporter", directory / files.POLICY, token_files)
     jobs_token_files = {each.jobs_token_file for each in credentials if each.jobs_token_file}
@@ -90,42 +131,19 @@ def _apply_policy(name: str, policy: Path, token_files: Iterable[Path]) -> Itera
             yield f"(umask 077; {create} > {_quote(file)})"
 
 
-def _start_exporter(
-    endpoint: Endpoint, clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool
-) -> Iterator[str]:
-    yield f"# Start the exporter with the same environment variables, and open {endpoint.url}/"
-    words = ["nomad-exporter", *flags]
-    if any(cluster.may_have_acls for cluster in clusters):
-        yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
-        words.insert(0, "NOMAD_TOKEN=")
-    if is_listed_in_file:
-        for cluster in clusters:
-            yield from _edit_configuration(cluster)
-        yield shlex.join(words)
-        return
-
-    [cluster] = clusters
-    if not cluster.seeds:
-        yield "# These settings monitor only one agent. To monitor all agents and jobs, run init with --nomad.discover."
-    token_flags = []
-    for key, file in _suggest_files(cluster, is_listed_in_file=False).items():
-        token_flags += [SETTINGS[key].flag, str(file)]
-    if token_flags:
-        if cluster.has_acls:
-            words += token_flags
-        else:
-            yield f"# If the cluster has ACLs, add {shlex.join(token_flags)}."
-        if _would_need_allow(cluster):
-            yield "# With a token but no verified TLS, also add --nomad.discover-allow with the network of your agents."
-    yield shlex.join(words)
-
-
-def _edit_configuration(cluster: Cluster) -> Iterator[str]:
-    suggested = _suggest_files(cluster, is_listed_in_file=True)
+def _edit_configuration(cluster: Cluster, suggested: Mapping[str, Path]) -> Iterator[str]:
     if suggested:
-        yield f"# If the cluster {cluster.name} has ACLs, first edit the configuration file."
+        yield "# Then edit the configuration file."
     for key, file in suggested.items():
         yield f"# Set the {key} of {cluster.name} to {_quote(file)}"
+
+
+def _export_settings(cluster: Cluster, suggested: Mapping[str, Path]) -> Iterator[str]:
+    for key, file in suggested.items():
+        yield f'export {SETTINGS[key].own_variable}="$PWD/{file}"'
+    if _would_need_allow(cluster):
+        yield "# Without verified TLS, the tokens go only to networks that you name. Put in the network of your agents:"
+        yield f"export {SETTINGS['allow'].own_variable}=10.0.0.0/16"
 
 
 def _would_need_allow(cluster: Cluster) -> bool:
@@ -137,29 +155,70 @@ def _would_need_allow(cluster: Cluster) -> bool:
     return False
 
 
+def _start_exporter(clusters: Sequence[Cluster], flags: Sequence[str], *, is_listed_in_file: bool) -> Iterator[str]:
+    if not is_listed_in_file and not any(cluster.seeds for cluster in clusters):
+        yield "# These settings monitor only one agent. To monitor all agents and jobs, run init with --nomad.discover."
+    if any(cluster.may_have_acls for cluster in clusters):
+        yield "# The empty NOMAD_TOKEN keeps your management token away from the exporter."
+    yield _in_background(shlex.join(["NOMAD_TOKEN=", "nomad-exporter", *flags]), "exporter.log")
+
+
+def _read_status_page(endpoint: Endpoint) -> Iterator[str]:
+    yield "# Check that the page counts all your servers, clients and jobs. If it does not open, read exporter.log."
+    yield "sleep 10"
+    user = ["--user", endpoint.user] if endpoint.user else []
+    yield shlex.join(["curl", "-sS", *user, f"{endpoint.url}/"])
+
+
 def _start_prometheus(directory: Path) -> Iterator[str]:
     config = directory / files.PROMETHEUS_CONFIG
-    telemetry = _quote(directory / files.TELEMETRY)
-    yield f"# Add {telemetry} to the configuration of each agent, and restart the agents one by one."
-    yield "# Then start Prometheus:"
-    yield f"prometheus --config.file={_quote(config)} --storage.tsdb.path={_quote(config.with_name('data'))}"
+    start = f"prometheus --config.file={_quote(config)} --storage.tsdb.path={_quote(config.with_name('data'))}"
+    yield f"# If you already run Prometheus, copy the rule files, and merge {_quote(config)} into your file."
+    yield "# Otherwise, start Prometheus:"
+    yield f"promtool check config {_quote(config)}"
+    yield _in_background(start, "prometheus.log")
+    yield "sleep 30"
+    yield "promtool query instant http://localhost:9090 up"
+    yield f"# The agents show 0 until you add {_quote(directory / files.TELEMETRY)} to their configuration."
+    yield "# That can wait, because you must then restart the agents, one server at a time."
 
 
 def _start_alertmanager(directory: Path) -> Iterator[str]:
     config = directory / files.ALERTMANAGER_CONFIG
     storage = config.with_name("data")
+    start = f"alertmanager --config.file={_quote(config)} --storage.path={_quote(storage)} --cluster.listen-address="
+    test_alert = "alertname=Test alert_source=nomad-exporter severity=critical"
     yield f"# Fill in the receivers in {_quote(config)}, or nobody is notified."
     yield "# If you already run Alertmanager, merge that file into yours by the steps at its top."
     yield "# Do not skip the step about your own inhibit rules, because even the stock rule hides alerts about jobs."
-    yield "# Otherwise, start Alertmanager:"
-    yield f"alertmanager --config.file={_quote(config)} --storage.path={_quote(storage)} --cluster.listen-address="
+    yield "# Otherwise, start Alertmanager, and send a test alert:"
+    yield f"amtool check-config {_quote(config)}"
+    yield _in_background(start, "alertmanager.log")
+    yield "sleep 5"
+    yield f"amtool --alertmanager.url=http://localhost:9093 alert add {test_alert}"
 
 
-def _load_dashboards(directory: Path) -> Iterator[str]:
-    provisioning = (directory / files.PROVISIONING).resolve()
-    yield f"# Import the files in {_quote(directory / files.DASHBOARDS)} into your Grafana."
-    yield "# Or start a new Grafana, in the directory into which you have unpacked it:"
-    yield f"GF_PATHS_PROVISIONING={_quote(provisioning)} bin/grafana server"
+def _open_dashboards(directory: Path) -> Iterator[str]:
+    provisioning = _quote((directory / files.PROVISIONING).resolve())
+    start = f"GF_PATHS_PROVISIONING={provisioning} /path/to/grafana/bin/grafana server --homepath /path/to/grafana"
+    yield f"# If you already run Grafana, import the files in {_quote(directory / files.DASHBOARDS)}."
+    yield "# Otherwise, unpack Grafana, put in its directory, and then open http://localhost:3000/"
+    yield _in_background(start, "grafana.log")
+
+
+def _break_something(clusters: Sequence[Cluster]) -> Iterator[str]:
+    if not any(cluster.are_jobs_read for cluster in clusters):
+        yield "# Skip this step, because these settings monitor no jobs."
+        return
+    yield "# This job never starts, because its datacenter does not exist."
+    yield f"cat > broken.nomad.hcl <<'EOF'\n{_BROKEN_JOB}\nEOF"
+    yield "nomad job run -detach broken.nomad.hcl"
+    yield "# Wait for the warning NomadJobDown, which takes about two minutes. Then remove the job:"
+    yield "nomad job stop -purge -detach exporter-test"
+
+
+def _in_background(command: str, log: str) -> str:
+    return f"{command} > {log} 2>&1 &"
 
 
 def _quote(path: Path) -> str:

@@ -33,6 +33,8 @@ REFUSED = Failure(FailureReason.REFUSED, "connection refused")
 WITH_ACLS = Reply(403, b"Permission denied")
 WITHOUT_ACLS = Reply(200, b'{"config": {"ACL": {"Enabled": false}}, "stats": {"nomad": {}}}')
 ALERTMANAGER = Path("setup/alertmanager/alertmanager.yml")
+WALKTHROUGH = (Path(__file__).parents[3] / "docs/getting-started.md").read_text()
+IN_BACKGROUND = [">", "exporter.log", "2>&1", "&"]
 
 
 @pytest.fixture(autouse=True)
@@ -92,10 +94,34 @@ def agent_jobs():
     }
 
 
+def split_commands(script):
+    """Return the words of each command in a shell script, with the working directory in place of ``$PWD``."""
+    lines = [line for line in script.splitlines() if line and not line.startswith("#")]
+    return [[word.replace("$PWD", str(Path.cwd())) for word in shlex.split(line)] for line in lines]
+
+
 def commands(output):
     """Return the words of each printed command."""
-    steps = output.out[output.out.index("# Next steps") :]
-    return [shlex.split(line) for line in steps.splitlines() if line and not line.startswith("#")]
+    return split_commands(output.out[output.out.index("# Next steps") :])
+
+
+def printed_steps(output):
+    """Return the heading and the commands of each printed step."""
+    steps = re.findall(r"^# (\d\. .*)\n((?:.+\n)+)", output.out, re.MULTILINE)
+    return [(heading, split_commands(script)) for heading, script in steps]
+
+
+def walkthrough_steps(*notes):
+    """Return the heading and the commands of each step of the walkthrough, for a reader who follows these notes."""
+    text = WALKTHROUGH
+    for note, title in re.findall(r"^(> \*\*(.+?):\*\*.*\n(?:>.*\n)+)", text, re.MULTILINE):
+        unquoted = re.sub(r"^> ?", "", note, flags=re.MULTILINE)
+        text = text.replace(note, unquoted if title in notes else "")
+    steps = []
+    for heading, section in re.findall(r"^## (\d\. [^\n]*)(.*?)(?=^## )", text, re.MULTILINE | re.DOTALL):
+        script = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL))
+        steps.append((heading, split_commands(script)))
+    return steps
 
 
 def written():
@@ -246,6 +272,7 @@ def test_protected_exporter_keeps_its_password_from_the_agents(init):
     assert agents["http_sd_configs"] == [{"url": "https://localhost:9441/x/sd", "basic_auth": password}]
     assert "basic_auth" not in agents
     assert "prometheus/exporter-password" in output.err
+    assert ["curl", "-sS", "--user", "u", "https://localhost:9441/x/"] in commands(output)
     assert "add tls_config" in output.err
     links = re.findall(r"runbook_url: '(.*)#", "".join(written().values()))
     assert {re.sub(r"\{\{.*?\}\}", "", link) for link in links} == {"https:///x/runbooks"}
@@ -411,13 +438,45 @@ def test_full_disk_damages_no_file(init, monkeypatch):
 # The next commands.
 
 
+@pytest.mark.parametrize(
+    ("notes", "scheme", "agent_self"),
+    [([], "http", WITHOUT_ACLS), (["ACLs"], "https", WITH_ACLS), (["ACLs", "ACLs without TLS"], "http", WITH_ACLS)],
+    ids=["no ACLs", "ACLs and TLS", "ACLs without TLS"],
+)
+def test_printed_steps_are_those_of_the_walkthrough(init, nomad, monkeypatch, notes, scheme, agent_self):
+    nomad.replies = replies("global", agent_self=agent_self)
+    monkeypatch.setenv("NOMAD_ADDR", f"{scheme}://10.0.0.1:4646")
+    _, (_, commands_of_step_2), *later_steps = walkthrough_steps(*notes)
+    _, _, directory, *flags = commands_of_step_2[-1]
+
+    output = init(*flags, directory=directory)
+
+    assert printed_steps(output) == later_steps
+    assert len(later_steps) == 7
+
+
+def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
+    assert ".md" not in init(*PLAIN_SEED).out
+
+
+def test_update_prints_no_steps_of_a_new_installation(init):
+    output = init("--update")
+
+    assert printed_steps(output) == []
+    assert "reload Prometheus and Alertmanager" in output.out
+
+
+def test_no_job_is_broken_unless_jobs_are_read(init):
+    assert printed_steps(init())[-1] == ("9. Break something", [])
+
+
 def test_cluster_without_acls_starts_with_the_exporter_and_its_flags(init, nomad):
     nomad.replies = replies("global", agent_self=WITHOUT_ACLS)
     flags = ["--nomad.ca-file", "a@b", "--nomad.discover", "--nomad.discover-filter", 'Name == "$a"', "--no-poll.jobs"]
 
     output = init("--force", *flags, "--exporter-address=a:1")
 
-    assert commands(output)[0] == ["nomad-exporter", *flags]
+    assert commands(output)[0] == ["NOMAD_TOKEN=", "nomad-exporter", *flags, *IN_BACKGROUND]
 
 
 def test_each_cluster_gets_another_token_file(init, nomad):
@@ -432,7 +491,8 @@ def test_each_cluster_gets_another_token_file(init, nomad):
 
     written = [words[-1].removesuffix(")") for words in commands(output) if "create" in words]
     assert written == [str(Path.cwd() / name) for name in file_names.values()]
-    assert "If the cluster west has ACLs, first edit the configuration file." in output.out
+    assert "The cluster west has ACLs" in output.out
+    assert "edit the configuration file." in output.out
     assert f"Set the token_file of west to {Path.cwd()}/nomad-token-west" in output.out
 
 
@@ -442,15 +502,18 @@ def test_cluster_with_acls_gets_two_tokens_of_its_own(init, nomad, monkeypatch):
 
     output = init("--nomad.discover")
 
-    apply, create, apply_for_jobs, create_for_jobs, start, *_ = commands(output)
+    _, apply, create, apply_for_jobs, create_for_jobs, *exports, start = commands(output)[:9]
     assert apply == ["nomad", "acl", "policy", "apply", "nomad-exporter", "setup/nomad/policy.hcl"]
     assert create[-2:] == [">", "nomad-token)"]
     assert apply_for_jobs[-2:] == ["nomad-exporter-jobs", "setup/nomad/jobs-policy.hcl"]
     assert create_for_jobs[-2:] == [">", "nomad-jobs-token)"]
-    assert start[:3] == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover"]
-    assert start[3:] == ["--nomad.token-file", "nomad-token", "--nomad.jobs-token-file", "nomad-jobs-token"]
+    assert exports == [
+        ["export", f"NOMAD_EXPORTER_NOMAD_TOKEN_FILE={Path.cwd()}/nomad-token"],
+        ["export", f"NOMAD_EXPORTER_NOMAD_JOBS_TOKEN_FILE={Path.cwd()}/nomad-jobs-token"],
+        ["export", "NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW=10.0.0.0/16"],
+    ]
+    assert start == ["NOMAD_TOKEN=", "nomad-exporter", "--nomad.discover", *IN_BACKGROUND]
     assert "The cluster default has ACLs" in output.out
-    assert "also add --nomad.discover-allow" in output.out
 
 
 @pytest.mark.parametrize("flags", [(), ("--nomad.discover", "--no-poll.jobs")])
@@ -476,7 +539,7 @@ def test_acls_are_not_claimed_without_an_answer(init, nomad):
     output = init(*TLS_SEED)
 
     assert "If the cluster default has ACLs" in output.out
-    assert "--nomad.discover-allow" not in output.out
+    assert "DISCOVER_ALLOW" not in output.out
 
 
 def test_no_command_replaces_an_existing_token(init):
@@ -492,6 +555,6 @@ def test_odd_directory_stays_text(init):
 
     output = init(directory=directory)
 
-    assert commands(output)[0][-1] == f"{directory}/nomad/policy.hcl"
+    assert commands(output)[1][-1] == f"{directory}/nomad/policy.hcl"
     provisioning = yaml.safe_load(Path(directory, "grafana/provisioning/dashboards/nomad-exporter.yml").read_bytes())
     assert provisioning["providers"][0]["options"]["path"] == f"{Path.cwd()}/it's $$HOME; #: é/grafana/dashboards"
