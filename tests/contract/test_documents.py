@@ -152,13 +152,13 @@ def test_first_screen_of_the_readme_gets_a_user_started(text: str) -> None:
 @each_document
 def test_settings_exist(document: str) -> None:
     # tests/system/test_init.py checks the flags of these programs against the programs themselves.
-    text = re.sub(r"^(prometheus|alertmanager|amtool) --.*", "", TEXTS[document], flags=re.MULTILINE)
+    text = re.sub(r"^(prometheus --|alertmanager --|amtool --|echo 'ARGS=).*", "", TEXTS[document], flags=re.MULTILINE)
     flags = set(re.findall(r"--[a-z]++\.[a-z]+(?:[.-][a-z]+)*", text))
 
     assert flags <= options(), "no such flag"
 
 
-@pytest.mark.parametrize("name", ["health", "demo", "init"])
+@pytest.mark.parametrize("name", ["health", "probes", "demo", "init"])
 def test_options_of_commands_exist(name: str) -> None:
     flags = set(re.findall(r"(?<![\w-])--[a-z]+(?:[.-][a-z]+)*", TEXTS[f"docs/{name}.md"]))
 

@@ -1,4 +1,4 @@
-"""Every incident in every layout of docs/install.md: which alerts fire, on a model of what the exporters say."""
+"""Every incident in every layout of docs/deployment.md: which alerts fire, on a model of what the exporters say."""
 
 from __future__ import annotations
 

@@ -91,10 +91,10 @@ def test_documented_and_printed_flags_of_other_programs_exist(tmp_path, program,
     with refusing() as address:
         printed = run("init", str(tmp_path), "--nomad.address", str(address)).stdout
     text = printed + "".join(page.read_text() for page in ROOT.glob("docs/*.md"))
-    lines = re.findall(rf"^{program} --.*", text, re.MULTILINE)
-    flags = set(re.findall(r" (--[\w.-]+)", " ".join(lines)))
+    lines = re.findall(rf"^{program} --.*|^echo 'ARGS=.*{installed_as}$", text, re.MULTILINE)
+    flags = set(re.findall(r'[ "](--[\w.-]+)', " ".join(lines)))
 
-    ended = subprocess.run([require_tool(installed_as), "--help"], capture_output=True, text=True, check=True)
+    ended = subprocess.run([require_tool(installed_as), "--help-long"], capture_output=True, text=True, check=True)
 
     assert flags
     assert flags <= set(re.findall(r"--[\w.-]+", ended.stdout + ended.stderr))
