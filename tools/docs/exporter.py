@@ -22,7 +22,7 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES
-from tools.docs.limits import LIMITS
+from tools.docs.limits import INTERNAL_LIMITS, LIMITS, Limit
 from tools.docs.markdown import Row, code_list, format_sections, format_table, mark_code, split_sentences
 
 # Settings
@@ -193,6 +193,15 @@ def long_intervals() -> str:
 
 
 def limits() -> str:
-    """Return a table of the fixed limits."""
-    rows = [(limit.subject, limit.value, limit.beyond) for limit in LIMITS]
+    """Return a table of the limits that a large installation can reach."""
+    return _format_limits(LIMITS)
+
+
+def internal_limits() -> str:
+    """Return a table of all other limits."""
+    return _format_limits(INTERNAL_LIMITS)
+
+
+def _format_limits(table: tuple[Limit, ...]) -> str:
+    rows = [(limit.subject, limit.value, limit.beyond) for limit in table]
     return format_table(("What is limited", "Limit", "What happens beyond the limit"), rows)

@@ -21,6 +21,7 @@ from tools.docs.alerts import alerts
 from tools.docs.exporter import (
     essential_metrics,
     failure_reasons,
+    internal_limits,
     job_causes,
     job_states,
     limits,
@@ -68,6 +69,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "configuration.md": {"settings": settings, "paths": paths},
     "discovery.md": {"long intervals": long_intervals},
     "performance.md": {"limits": limits},
+    "benchmarks.md": {"internal limits": internal_limits},
     "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
     "problems.md": {"kinds": problem_kinds},
     "jobs.md": {"states": job_states, "causes": job_causes},

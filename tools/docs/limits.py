@@ -1,4 +1,4 @@
-"""The fixed limits of the exporter, for the table in docs/performance.md: what an agent or a client can cost."""
+"""The fixed limits of the exporter, for the tables in docs/performance.md and docs/benchmarks.md."""
 
 from __future__ import annotations
 
@@ -59,25 +59,75 @@ def _body_limit(request: Request[Any]) -> Limit:
 
 
 LIMITS = (
-    Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
     Limit(
         "agents in a configuration file",
         f"{load.MAX_AGENTS:,}",
         "the file is refused; divide the agents among several exporters",
     ),
-    Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     *(_body_limit(MAIN_REQUESTS[source]) for source in ALL_SOURCES),
+    Limit(
+        "characters of the name of an agent, or of a node's datacenter, pool or class",
+        str(TEXT_LIMIT),
+        "the name is [shortened](discovery.md#names), and counted in `nomad_exporter_poll_invalid_fields`",
+    ),
+    Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
+    Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
+    Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
+    Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
+    Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
+    Limit(
+        "characters of a job's ID",
+        f"{NAME_LIMIT:,}",
+        "the job is left out, and `nomad_cluster_jobs_incomplete` says so",
+    ),
+    Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
+    Limit(
+        "requests for [Nomad's own checks](checks.md#limits) in one read",
+        f"{nomad_checks.MAX_REQUESTS:,}",
+        "the next reads ask about the other allocations in turn",
+    ),
+    Limit(
+        "body of a response from Consul, before and after decompression",
+        format_size(consul.BODY_LIMIT),
+        "the results of Consul's checks are unknown",
+    ),
+    Limit(
+        "live allocations of a job whose tasks are read",
+        f"{allocations.DETAILED_LIMIT:,}",
+        "crash loops of the job are not detected",
+    ),
+    Limit(
+        "dispatched runs of a job that are judged",
+        f"{dispatched.RUNS_LIMIT} ended and {dispatched.RUNS_LIMIT} active",
+        "the older ended runs and the newer active runs are left out",
+    ),
+    Limit(
+        "lost nodes of a region that discovery polls",
+        f"{client_search.MAX_LOST_NODES:,}",
+        "the nodes that were lost first are not polled",
+    ),
+    Limit(
+        "connections to the exporter",
+        str(connection_limit.MAX_CONNECTIONS),
+        "the oldest idle connection of the HTTP client with the most connections is closed",
+    ),
+    Limit(
+        "connections to the exporter from one HTTP client",
+        str(round(connection_limit.MAX_CONNECTIONS * connection_limit.MAX_SHARE)),
+        "the oldest idle connection of this HTTP client is closed",
+    ),
+)
+"""The limits that a large installation can reach, in the order of their table."""
+
+INTERNAL_LIMITS = (
+    Limit("size of a configuration file", format_size(yaml.MAX_BYTES), "the file is refused"),
+    Limit("size of a credential file", format_size(credential_files.MAX_BYTES), "the file cannot be used"),
     Limit(
         "size of the headers and framing of a response from Nomad",
         format_size(exchange.OVERHEAD_BYTES),
         _PROTOCOL,
     ),
     Limit("different headers in a response from Nomad", str(exchange.MAX_HEADERS), _PROTOCOL),
-    Limit(
-        "characters of the name of an agent, or of a node's datacenter, pool or class",
-        str(TEXT_LIMIT),
-        "the name is [shortened](discovery.md#names), and counted in `nomad_exporter_poll_invalid_fields`",
-    ),
     Limit("bytes of an ID, an address or any other text", str(TEXT_LIMIT), _INVALID),
     Limit("characters of a health message", str(health.MESSAGE_LIMIT), "the message is truncated"),
     Limit(
@@ -92,34 +142,13 @@ LIMITS = (
         f"{_OMITTED}; alive servers are exported first",
     ),
     Limit("regions in `nomad_agent_members` of one agent", str(members.REGIONS_LIMIT), _OMITTED),
-    Limit("nodes of a region", f"{nodes.NODES_LIMIT:,}", _TOO_LARGE),
     Limit(
         "nodes of a region whose [events are read after a start](nodes.md#after-a-restart-of-the-exporter)",
         f"{HISTORIES_LIMIT:,}",
         "the nodes that changed longest ago are left out",
     ),
-    Limit("distinct nodes of a region in an hour", f"{NODES_PER_HOUR:,}", _OMITTED),
-    Limit("jobs of a region", f"{job_list.JOBS_LIMIT:,}", _TOO_LARGE),
-    Limit("jobs and periodic runs of a region", f"{job_list.ENTRIES_LIMIT:,}", _TOO_LARGE),
-    Limit("distinct jobs of a region in an hour", f"{JOBS_PER_HOUR:,}", _OMITTED),
-    Limit(
-        "characters of a job's ID",
-        f"{NAME_LIMIT:,}",
-        "the job is left out, and `nomad_cluster_jobs_incomplete` says so",
-    ),
     Limit("cron expressions of a periodic job", str(cron.MAX_EXPRESSIONS), "a missed launch is not detected"),
     Limit("characters of a cron expression", str(cron_dialect.MAX_LENGTH), "a missed launch is not detected"),
-    Limit("requests about single jobs in one read", f"{MAX_SINGLE_REQUESTS:,}", "the next read sends the others"),
-    Limit(
-        "requests for [Nomad's own checks](checks.md#limits) in one read",
-        f"{nomad_checks.MAX_REQUESTS:,}",
-        "the next reads ask about the other allocations in turn",
-    ),
-    Limit(
-        "body of a response from Consul, before and after decompression",
-        format_size(consul.BODY_LIMIT),
-        "the results of Consul's checks are unknown",
-    ),
     Limit(
         "repeated requests of one kind in one read, about jobs that can change without moving an index",
         f"{MAX_UNSETTLED:,}",
@@ -130,22 +159,7 @@ LIMITS = (
         format_size(BODY_LIMIT),
         "the poll fails with `too_large`, and the jobs that need the list are `unread` unless they show a fault",
     ),
-    Limit(
-        "live allocations of a job whose tasks are read",
-        f"{allocations.DETAILED_LIMIT:,}",
-        "crash loops of the job are not detected",
-    ),
-    Limit(
-        "dispatched runs of a job that are judged",
-        f"{dispatched.RUNS_LIMIT} ended and {dispatched.RUNS_LIMIT} active",
-        "the older ended runs and the newer active runs are left out",
-    ),
     Limit("task drivers of a node", str(DRIVERS_LIMIT), "the rest is left out; unhealthy drivers are exported first"),
-    Limit(
-        "lost nodes of a region that discovery polls",
-        f"{client_search.MAX_LOST_NODES:,}",
-        "the nodes that were lost first are not polled",
-    ),
     Limit(
         "time for one discovery of a cluster",
         durations.text(discoverer.ROUND_SECONDS),
@@ -210,16 +224,6 @@ LIMITS = (
         "large responses that wait for HTTP clients to read them",
         str(protocol.MAX_UNREAD),
         "the connection that has waited longest is closed",
-    ),
-    Limit(
-        "connections to the exporter",
-        str(connection_limit.MAX_CONNECTIONS),
-        "the oldest idle connection of the HTTP client with the most connections is closed",
-    ),
-    Limit(
-        "connections to the exporter from one HTTP client",
-        str(round(connection_limit.MAX_CONNECTIONS * connection_limit.MAX_SHARE)),
-        "the oldest idle connection of this HTTP client is closed",
     ),
     Limit(
         "share of these connections for `--web.probe-listen-address`, if it is set",
@@ -296,4 +300,4 @@ LIMITS = (
         "the line is dropped, and counted by `nomad_exporter_log_lines_dropped_total`",
     ),
 )
-"""The rows of the table, in its order."""
+"""All other limits, in the order of their table."""
