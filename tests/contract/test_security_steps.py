@@ -1,4 +1,4 @@
-"""The ACL policy and the steps to mutual TLS in docs/security.md, as a user copies them."""
+"""The ACL policies in docs/connect.md and the steps to mutual TLS in docs/security.md, as a user copies them."""
 
 from __future__ import annotations
 
@@ -21,8 +21,10 @@ from tests.support.waiting import PATIENCE, eventually
 
 pytestmark = pytest.mark.slow
 
-PAGE = (Path(__file__).parents[2] / "docs/security.md").read_text()
-STEPS = PAGE.partition("\n## From nothing to mutual TLS\n")[2].partition("\n## ")[0]
+DOCS = Path(__file__).parents[2] / "docs"
+GUIDE = (DOCS / "connect.md").read_text()
+REFERENCE = (DOCS / "security.md").read_text()
+STEPS = REFERENCE.partition("\n## From nothing to mutual TLS\n")[2].partition("\n## ")[0]
 BLOCKS = re.findall(r"```(sh|yaml)\n(.+?)```", STEPS, re.DOTALL)
 PASSWORD = "correct-horse"
 
@@ -92,7 +94,7 @@ def rules_of(policy: str) -> str:
 
 
 def test_printed_policies_are_those_of_the_repository() -> None:
-    *printed, for_consul = re.findall(r"```hcl\n(.+?)```", PAGE, re.DOTALL)
+    *printed, for_consul = re.findall(r"```hcl\n(.+?)```", GUIDE, re.DOTALL)
 
     assert printed == [rules_of("policy.hcl"), rules_of("jobs-policy.hcl")]
     assert " and ".join(for_consul.splitlines()) in CONSUL_REMEDIES[FailureReason.UNAUTHORIZED]
