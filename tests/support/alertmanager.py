@@ -45,6 +45,10 @@ class Alertmanager:
         """Return the labels of the alerts that another alert inhibits."""
         return self._alerts(active="false", inhibited="true")
 
+    def silenced(self) -> list[Labels]:
+        """Return the labels of the alerts that a silence matches, and that no other alert inhibits."""
+        return self._alerts(active="false", inhibited="false", silenced="true")
+
     def _alerts(self, **query: str) -> list[Labels]:
         found = send("GET", f"{self.url}/api/v2/alerts", params=query).json()
         return [alert["labels"] for alert in found]

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 from collections.abc import Iterator, Sequence
+from operator import itemgetter
 from pathlib import Path
 
 import pytest
@@ -15,7 +17,9 @@ from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
 from tools.rules import JOB_RULES, load_alerts
 
-MANUAL = (CONFIG.parents[1] / "docs/notifications.md").read_text()
+DOCS = CONFIG.parents[1] / "docs"
+GUIDE = (DOCS / "alerts.md").read_text()
+REFERENCE = (DOCS / "notifications.md").read_text()
 CLUSTER = {"nomad_cluster": "prod", "nomad_region": "eu"}
 OURS = 'alert_source="nomad-exporter"'
 
@@ -23,7 +27,7 @@ OURS = 'alert_source="nomad-exporter"'
 @pytest.fixture(scope="module")
 def config(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return our configuration with the documented route for the team shop, at the place that its comment shows."""
-    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", MANUAL, re.DOTALL)
+    [documented] = re.findall(r"```yaml\n(- matchers.*?)```", GUIDE, re.DOTALL)
     text = CONFIG.read_text()
     for line in documented.splitlines():
         assert text.count(f"# {line}\n") == 1
@@ -325,11 +329,41 @@ def test_routes_and_inhibit_rules_match_only_our_alerts() -> None:
     assert [matchers for matchers in lists if OURS not in matchers] == []
 
 
-def test_documented_test_alert_reaches_the_pager() -> None:
-    for page, command in (("getting-started.md", "alert add"), ("prometheus.md", "--config.file=alertmanager.yml")):
-        [words] = re.findall(rf"amtool .*{command} ([^`\n]+)", (CONFIG.parents[1] / "docs" / page).read_text())
+@pytest.mark.parametrize(
+    ("page", "command"),
+    [
+        ("getting-started.md", "alert add"),
+        ("alerts.md", "alert add"),
+        ("prometheus.md", "--config.file=alertmanager.yml"),
+    ],
+)
+def test_documented_test_alert_reaches_the_pager(page: str, command: str) -> None:
+    [words] = re.findall(rf"amtool .*{command} ([^`\n]+)", (DOCS / page).read_text())
 
-        assert receiver_of(dict(word.split("=") for word in words.split())) == "pager"
+    assert receiver_of(dict(word.split("=") for word in words.split())) == "pager"
+
+
+def test_documented_silence_covers_one_job_and_nothing_else(alertmanager: Alertmanager, scope: Labels) -> None:
+    [command] = re.findall(r"^amtool \S+ (silence add .*?)\n```", GUIDE, re.DOTALL | re.MULTILINE)
+    arguments = shlex.split(command.replace("\\\n", ""))
+    payments = {**scope, "nomad_cluster": "production", "nomad_job": "payments"}
+    down = of_job("NomadJobDown", "critical", **payments)
+    about_the_job = [down, OUT_OF_MEMORY | payments]
+    about_others = [
+        down | {"nomad_job": "payments-v2"},
+        down | {"nomad_namespace": "default"},
+        down | {"nomad_cluster": "staging"},
+        NODE_DOWN | scope | {"nomad_cluster": "production"},
+        foreign(down),
+    ]
+
+    subprocess.run([require_tool("amtool"), f"--alertmanager.url={alertmanager.url}", *arguments], check=True)
+    alertmanager.send([*about_the_job, *about_others])
+
+    def silenced() -> list[Labels]:
+        return sorted(alertmanager.silenced(), key=itemgetter("alertname"))
+
+    eventually_equal(silenced, about_the_job)
 
 
 def test_amtool_accepts_the_files() -> None:
@@ -340,6 +374,6 @@ def test_amtool_accepts_the_files() -> None:
 
 
 def test_configuration_and_manual_name_only_existing_alerts() -> None:
-    named = set(re.findall(r"Nomad[A-Z]\w+", CONFIG.read_text() + MANUAL))
+    named = set(re.findall(r"Nomad[A-Z]\w+", CONFIG.read_text() + GUIDE + REFERENCE))
 
     assert named <= {alert["alert"] for alert in load_alerts()}
