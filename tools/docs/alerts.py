@@ -18,7 +18,7 @@ OFFSETS = {
 WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s", "NomadClientsNotPolled": "135s"}
 """The delays of the alerts that wait only inside their expression."""
 
-_CONFIRMATION = "[its confirmation](problems.md#when-a-problem-is-confirmed)"
+_CONFIRMATION = "its confirmation"
 
 
 def alerts() -> str:
