@@ -97,7 +97,7 @@ def _init(
     **_: Any,
 ) -> int:
     """Write the files, print the next commands, and return the exit code."""
-    from nomad_exporter.cli.init.files import build_files, read_rule_changes, select_updated
+    from nomad_exporter.cli.init.files import build_files, read_rule_changes, require_unchanged_rules, select_updated
     from nomad_exporter.cli.init.next_steps import STEPS_AFTER_UPDATE, format_next_steps
     from nomad_exporter.cli.init.settings import check_paths, load_without_token
     from nomad_exporter.cli.init.survey import survey_clusters
@@ -112,6 +112,8 @@ def _init(
         endpoint = find_endpoint(config.server, exporter_address)
     except ConfigError as error:
         raise locate(error, raw, file) from None
+    if update and not force and alerts_file is None:
+        require_unchanged_rules(directory)
     changes = read_rule_changes(alerts_file)
     clusters = survey_clusters(config)
     files = build_files(directory, endpoint, clusters, changes)

@@ -7,11 +7,13 @@ from importlib import resources
 from importlib.resources.abc import Traversable
 from pathlib import Path
 
+import click
+
 from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
-from nomad_exporter.cli.init.rules import RuleChanges, change_rules, list_severities
+from nomad_exporter.cli.init.rules import CHANGED_MARK, RuleChanges, change_rules, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
 from nomad_exporter.cli.init.survey import Cluster
 
@@ -39,6 +41,24 @@ def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
         return RuleChanges()
     rule_files = [text for path, text in _read_setup_files().items() if path.match(_RULE_FILES)]
     return read_changes(alerts_file, list_severities(rule_files))
+
+
+def require_unchanged_rules(directory: Path) -> None:
+    """Raise ClickException if a rule file below ``directory`` has the changes of an alerts file, or is unreadable."""
+    for name in _select(_read_setup_files(), _RULE_FILES):
+        if _has_changes(directory / name):
+            raise click.ClickException(
+                f"--update requires --alerts-file, because the rules in {directory} have changes from such a file. "
+                "To keep your changes, add --alerts-file with your file, as in --alerts-file alerts.yml. "
+                "To discard them, add --alerts-file /dev/null."
+            )
+
+
+def _has_changes(rule_file: Path) -> bool:
+    try:
+        return rule_file.is_file() and CHANGED_MARK.encode() in rule_file.read_bytes()
+    except OSError as error:
+        raise click.ClickException(f"cannot read {rule_file}: {error.strerror}") from None
 
 
 def build_files(

@@ -14,6 +14,9 @@ from nomad_exporter.cli.init.yaml_edit import Removed, edit_yaml, parse_yaml
 Rule = Mapping[str, Any]
 """A rule as in the file: an alert has the key ``alert``, a recording rule the key ``record``."""
 
+CHANGED_MARK = "# This file was written with --alerts-file. To update it, pass that option again."
+"""The first line of each rule file, if the user has any changes. Later releases must recognize this line."""
+
 _EPHEMERAL_RECORD = "nomad:node_ephemeral:info"
 
 _REGEX_SYNTAX = re.compile(r"[\\.+*?()|\[\]{}^$]")
@@ -55,13 +58,13 @@ def list_severities(rule_files: Iterable[str]) -> Mapping[str, Sequence[str]]:
 
 
 def change_rules(text: str, changes: RuleChanges) -> str:
-    """Return the text of a rule file with the ``changes``, and with its comments."""
+    """Return the text of a rule file with its comments, and with the ``changes`` and their mark if there are any."""
     if changes == RuleChanges():
         return text
     document = parse_yaml(text)
     for group in document["groups"]:
         group["rules"] = [_change_rule(rule, changes) for rule in group["rules"]]
-    return edit_yaml(text, document)
+    return f"{CHANGED_MARK}\n{edit_yaml(text, document)}"
 
 
 def _change_rule(rule: Rule, changes: RuleChanges) -> Rule | Removed:

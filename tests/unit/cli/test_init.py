@@ -398,6 +398,30 @@ def test_update_replaces_only_the_files_that_need_no_edits(init):
     assert "alert: NomadVersionSkew" not in rules.read_text()
 
 
+@pytest.mark.parametrize(
+    "changes", [{"alerts": {"NomadJobDown": {"enabled": False}}}, {"ephemeralNodes": {"pools": ["spot"]}}]
+)
+def test_update_without_the_alerts_file_writes_nothing(init, changes):
+    init(alerts_file(**changes))
+    Path("setup/grafana/dashboards/nomad-fleet.json").write_text("old")
+    before = written()
+
+    with pytest.raises(ERRORS, match="--update requires --alerts-file, because the rules in setup have changes"):
+        init("--update")
+
+    assert written() == before
+
+
+@pytest.mark.parametrize("flag", [f"--alerts-file={os.devnull}", "--force"])
+def test_changes_to_the_alerts_can_be_discarded(init, flag):
+    init(alerts_file(alerts={"NomadVersionSkew": {"enabled": False}}))
+
+    init("--update", flag)
+
+    assert "alert: NomadVersionSkew" in Path("setup/prometheus/nomad.rules.yml").read_text()
+    assert "replaced  " not in init("--update").out
+
+
 def test_force_replaces_a_file_and_keeps_its_mode(init):
     init()
     expected = written()
