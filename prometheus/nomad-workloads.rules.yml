@@ -9,6 +9,7 @@
 #   offset 13m  NomadAllocationsQueued, NomadAllocationsPending: a part of their wait of 15 minutes. A `for` between
 #   offset 3m   2m and 10m does not survive a restart of Prometheus. NomadTaskRestarting waits 5 minutes in this way.
 #   [10m]       nomad_job_muted: how long an exporter may be away before its muted jobs raise alerts.
+#   [70m]       nomad_job_muted: how long a purged job stays muted. It must be longer than a kill or a restart counts.
 #   [1d]        nomad:job_failing:count: how long a failure counts if the job neither recovers nor is purged.
 #   / 2         nomad:job_failing:count: a group that keeps more than half of its allocations has recovered.
 #   15m         nomad:job_running:before_update: longer than the default progress_deadline, by which an update has failed.
@@ -244,6 +245,11 @@ groups:
         expr: |
           sum without (task_group, status) (sum_over_time(nomad:job_allocations:increase{status="lost"}[15m]))
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
+          # The job was muted, and then purged.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_job_muted[70m])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
+          )
         for: 0s
         labels:
           severity: info
@@ -292,6 +298,11 @@ groups:
         expr: |
           sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
+          # The job was muted, and then purged.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_job_muted[70m])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
+          )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
             last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
             and on (nomad_cluster, nomad_region) nomad_cluster_jobs
@@ -328,6 +339,11 @@ groups:
             )
           )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
+          # The job was muted, and then purged.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad_job_muted[70m])
+            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
+          )
         for: 0s
         keep_firing_for: 5m
         labels:

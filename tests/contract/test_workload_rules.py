@@ -124,6 +124,11 @@ def muted(job):
     return interrupted({f"nomad_job_muted{{{labels}}}": [(1, LONG)]}, 25)
 
 
+def listed(job):
+    """Return the series that the exporter has about every job, with one failed scrape."""
+    return renamed(muted(job), "nomad_job_muted", "nomad_job_info")
+
+
 def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
     is_read = {'nomad_cluster_jobs{nomad_cluster="prod",nomad_region="global"}': [(1, LONG)]}
@@ -278,6 +283,9 @@ HALF_IS_LEFT = changed(
 
 FULL = changed(CALM, ("memory_available.*ready", steps(1000)), ("used_percent.*ready", steps(95)))
 
+PAST_FAULTS = web(lost=steps(3)) | counter([(4, 1), *GONE]) | counter([(1, 2), *GONE], "oom_killed")
+"""Events of the job web that count for a while. The client exports the kill for a minute longer than the others."""
+
 COURSES = [
     case("recorded cluster", RECORDED, {14: {}, 15: QUEUED}),
     case("client is lost", web(lost=steps(3)), {4: {}, 5: LOST, 19: LOST, 21: {}}),
@@ -313,6 +321,16 @@ COURSES = [
         {19: FAILING, **always({}, 26)},
     ),
     case("one kill counts for an hour", CALM | counter(ONCE, "oom_killed"), {4: {}, 5: KILLED, 64: KILLED, 72: {}}),
+    case(
+        "muted job that is purged stays muted",
+        PAST_FAULTS | ended(listed("web") | muted("web"), START + 1),
+        always({}, last=80),
+    ),
+    case(
+        "job that is no longer muted has its alerts after ten minutes",
+        PAST_FAULTS | listed("web") | ended(muted("web"), START + 1),
+        {14: {}, 18: LOST | RESTARTING | KILLED, **always(RESTARTING | KILLED, 21)},
+    ),
     case("kills of a task are one alert", merged(counter(ONCE, "oom_killed", each) for each in "ab"), {10: KILLED}),
     case(
         "clients of one name in two regions are judged apart",
