@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select
+from nomad_exporter.cli.check.variables import without_unused_discovery
 from nomad_exporter.cli.errors import print_error, print_warnings
 from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
 from nomad_exporter.cli.options import from_context, options
@@ -206,6 +207,7 @@ def _check(
     # The file can override only the fields in ``defaults``, so remove the fixed fields from that set.
     raw = replace(raw, values={**raw.values, **fixed}, defaults=raw.defaults - fixed.keys())
     file = read_file(raw)
+    raw = without_unused_discovery(raw, file)
     # Inside a Nomad task, the exporter asks the agent for its node name. A check saves this request, and keeps the
     # default name.
     config = load_config(raw, socket.gethostname(), lambda agent: agent.name, file)

@@ -125,6 +125,33 @@ def test_check_discovers(watcher, capsys, arguments, code, text):
     assert text in "".join(capsys.readouterr())
 
 
+@pytest.mark.parametrize(("variable", "value"), [("ALLOW", "10.0.0.0/8"), ("FILTER", "a"), ("SERVERS_ONLY", "true")])
+def test_only_check_ignores_a_variable_of_discovery_without_discovery(load, watcher, monkeypatch, variable, value):
+    monkeypatch.setenv(f"NOMAD_EXPORTER_NOMAD_DISCOVER_{variable}", value)
+
+    assert main("check", f"--nomad.address={ADDRESS}", "--timeout=20s") == 0
+    with pytest.raises(ERRORS, match=f"{variable} requires NOMAD_EXPORTER_NOMAD_DISCOVER"):
+        load()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "text"),
+    [
+        (["--nomad.discover-allow=10.0.0.0/8"], "--nomad.discover-allow requires --nomad.discover"),
+        ([*FLAGS, "quorum", "--json"], '"reason": "not_discovered"'),
+        (["--config.file=seeds.yml"], "set allow in its entries"),
+    ],
+    ids=["flag", "discovery", "seeds"],
+)
+def test_check_otherwise_heeds_the_allowed_networks(watcher, monkeypatch, tmp_path, capsys, arguments, text):
+    monkeypatch.setenv("NOMAD_EXPORTER_NOMAD_DISCOVER_ALLOW", "10.0.0.0/8")
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "seeds.yml").write_text(f"discover: [{{address: '{ADDRESS}'}}]")
+
+    assert main("check", "--timeout=20s", *arguments) == 3
+    assert text in "".join(capsys.readouterr())
+
+
 def test_check_asks_for_the_cluster_of_a_shared_name(watcher, tmp_path, capsys):
     (tmp_path / "f").write_text(
         f"discover: [{{address: '{ADDRESS}', cluster: a}}, {{address: '{ADDRESS}', cluster: b}}]"
