@@ -16,15 +16,9 @@ from nomad_exporter.web.status.times import age_text
 def describe_jobs(entry: RegionJobs) -> str:
     """Return the numbers of jobs in a region, followed by the numbers of allocations by the result of their checks."""
     jobs = _count_jobs(entry.known)
-    checks = describe_checks(entry)
-    return f"{jobs}. {checks}" if checks else jobs
-
-
-def describe_checks(entry: RegionJobs) -> str:
-    """Return the numbers of allocations by the result of their checks. Return an empty text if no check is read."""
     if isinstance(entry.known, JobsGap) or not entry.known.jobs.checks.by_job:
-        return ""
-    return _count_checks(entry.known.jobs.checks, entry.checks_age)
+        return jobs
+    return f"{jobs}. {_count_checks(entry.known.jobs.checks, entry.checks_age)}"
 
 
 def _count_checks(checks: RegionChecks, age: float | None) -> str:

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
 from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headline import Headline, headline
+from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.jobs import JobRow, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.problem_groups import TONES, ProblemList, faults_and_notices
@@ -35,7 +36,8 @@ class Overview:
     notices: ProblemList
     clusters: Sequence[ClusterRow]
 
-    regions_with_jobs: Sequence[RegionJobs]
+    job_numbers: Mapping[RegionKey, str]
+    """The namespaces of each region in which jobs are seen, and the numbers of its jobs and of their checks."""
     job_count: int
     job_rows: Sequence[JobRow]
 
@@ -82,7 +84,7 @@ def build_overview(
         problems=faults,
         notices=notices,
         clusters=clusters,
-        regions_with_jobs=situation.jobs,
+        job_numbers={entry.region: describe_jobs(entry) for entry in situation.jobs},
         job_count=len(jobs),
         job_rows=[job_row(job, situation.fleet_state, situation.now) for job in jobs[:MAX_ROWS]],
         is_filtered=bool(states) or not is_whole,

@@ -22,7 +22,6 @@ from nomad_exporter.web.selection import enum_parameter, first_value, require_cl
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import machine_facts
 from nomad_exporter.web.status.frame import Frame, build_frame
-from nomad_exporter.web.status.job_counts import describe_checks
 from nomad_exporter.web.status.job_page import build_job_page
 from nomad_exporter.web.status.jobs import ListedJob, find_jobs
 from nomad_exporter.web.status.lists import jobs_of_clusters, list_jobs, list_machines, respond_with_lists
@@ -75,8 +74,7 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
 
     if not accepts_html(request):
         return render_text(overview, facts, changes, now, shared_names=names.shared)
-    checks = {entry.region: describe_checks(entry) for entry in situation.jobs}
-    return frame.render("status.html", overview=overview, checks=checks, facts=facts, changes=changes)
+    return frame.render("status.html", overview=overview, facts=facts, changes=changes)
 
 
 def _selected_situation(

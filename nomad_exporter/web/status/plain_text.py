@@ -13,7 +13,6 @@ from nomad_exporter.server.http import Response
 from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.verdicts.report import build_report
 from nomad_exporter.verdicts.tone import Tone
-from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.job_page import JobPage
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
@@ -105,8 +104,8 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
 
 
 def _jobs_lines(overview: Overview) -> Iterator[str]:
-    for entry in overview.regions_with_jobs:
-        yield printable(f"Jobs of {entry.region.place}: {describe_jobs(entry)}")
+    for region, numbers in overview.job_numbers.items():
+        yield printable(f"Jobs of {region.place}: {numbers}")
 
 
 def _problems_section(title: str, problems: ProblemList) -> list[str]:

@@ -148,7 +148,7 @@ def _find_tone(problems: Sequence[Problem], others: Sequence[Count], *, has_well
 def _explain_lack_of_numbers(tone: Tone | None, *, has_list: bool) -> str:
     if tone:
         return "Unknown"
-    return "None" if has_list else "Not monitored"
+    return "None seen" if has_list else "Not monitored"
 
 
 def _find_note(problems: Sequence[Problem], situation: Situation) -> str:

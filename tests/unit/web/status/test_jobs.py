@@ -115,6 +115,7 @@ def test_other_jobs_are_counted_as_what_they_are() -> None:
         "1 being deployed, 1 periodic, 1 succeeded, 1 scaled to 0, 1 stopped"
     ]
     assert "Jobs ✖ 5 of 7 OK 1 down 1 unknown Not counted: 1 scaled to 0 1 stopped" in html_text(region)
+    assert "9 jobs in the namespaces lab, shop" in html_text(region)
 
 
 def test_empty_list_does_not_claim_that_there_are_no_jobs() -> None:

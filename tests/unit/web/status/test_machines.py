@@ -99,7 +99,7 @@ def test_listed_agent_that_has_never_answered_is_joined_with_the_node_of_its_nam
     ("fleet", "fields", "expected"),
     [
         (None, {"jobs": [read(service())]}, [("ok", "3 of 3"), ("ok", "1 of 1"), ("ok", "1 of 1")]),
-        (with_dead("s3"), {"jobs": [read()]}, [("warn", "2 of 3"), ("ok", "1 of 1"), (None, "None")]),
+        (with_dead("s3"), {"jobs": [read()]}, [("warn", "2 of 3"), ("ok", "1 of 1"), (None, "None seen")]),
         (cluster(3, monitor=[1]), {}, [("unknown", "1 of 1"), (None, "Not monitored"), (None, "Not monitored")]),
         (
             cluster(3),
