@@ -51,13 +51,24 @@ NAMED_BY_RELEASES = (
     "../prometheus/README.md",
     "configuration.md#many-agents",
     "configuration.md#public-names",
+    "configuration.md#reload",
     "deployment.md#which-layout",
-    "discovery.md",
-    "health.md",
+    "discovery.md#very-large-fleets",
+    "getting-started.md",
+    "health.md#quorum",
+    "install.md#container",
+    "install.md#nomad-servers-in-kubernetes",
+    "install.md#which-layout",
+    "jobs.md",
     "metrics.md",
-    "prometheus.md",
+    "nodes.md#spot-and-autoscaled-fleets",
+    "performance.md#measure",
+    "prometheus.md#nomads-own-telemetry",
     "runbooks.md",
-    "security.md",
+    "security.md#a-second-token-for-jobs",
+    "security.md#acl-policy",
+    "security.md#tls",
+    "security.md#web-server",
     "troubleshooting.md",
 )
 """What the rules, dashboards, chart values and messages that people have installed refer to."""
@@ -96,7 +107,10 @@ def is_valid_link(document: str, link: str) -> bool:
     target = ((ROOT / document).parent / path).resolve() if path else ROOT / document
     if not target.exists():
         return False
-    return not anchor or anchor in slugs(target.read_text())
+    if not anchor:
+        return True
+    text = target.read_text()
+    return anchor in slugs(text) or f'<a id="{anchor}">' in text
 
 
 @pytest.mark.parametrize("page", PARTS)
@@ -136,7 +150,7 @@ def test_every_reason_has_an_anchor() -> None:
 def test_index_leads_to_every_page() -> None:
     listed = {(DOCS / link.partition("#")[0]).resolve() for link in links(TEXTS["docs/README.md"])}
 
-    assert {page.name for page in set(DOCS.glob("*.md")) - listed} == {"README.md", "deployment.md"}
+    assert {page.name for page in set(DOCS.glob("*.md")) - listed} == {"README.md"}
 
 
 @pytest.mark.parametrize("link", NAMED_BY_RELEASES)
