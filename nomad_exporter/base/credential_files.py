@@ -64,6 +64,8 @@ class CredentialError(Exception):
     """The path of the file. It is empty if no such file exists, or if the file is only in memory."""
     summary: str
     """The message without the directory, which clients of the exporter need not know."""
+    why_not_found: str = ""
+    """What the system has said if the path leads to no file. Otherwise empty."""
 
     def __init__(self, path: Path | None, problem: str, setting: str = "") -> None:
         self.setting = setting
@@ -74,6 +76,8 @@ class CredentialError(Exception):
             super().__init__(f"{path}: {problem}")
             return
         # A path that does not exist is never quoted. The user may have set the secret itself instead of its path.
+        if path is not None and not is_in_memory:
+            self.why_not_found = problem
         if not is_in_memory:
             expected = _EXPECTED_CONTENTS.get(setting, "a file or directory")
             problem = f"must be the path of {expected} ({problem})"

@@ -57,6 +57,8 @@ CLUSTER_LINES: Mapping[ClusterStatus, StatusLines] = {
 def verdict_event(agent: AgentKey, verdict: Verdict) -> Event:
     """Return the event of an agent whose verdict has a new reason. The payload is the verdict."""
     kind = VERDICT_KINDS[verdict.question, verdict.ok]
+    if verdict.question is Question.READY and verdict.is_fault_of_exporter:
+        kind = replace(kind, message="agent state unknown", phrase="unknown")
     fields = {"reason": str(verdict.reason)}
     return Event(kind, about_agent(agent), fields, details={"message": verdict.message}, payload=verdict)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_list
@@ -10,11 +11,11 @@ from nomad_exporter.discovery.clones import FormerAddress
 from nomad_exporter.discovery.cluster import Discovery, Region
 from nomad_exporter.discovery.discovered_agent import DiscoveredAgent
 from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
-from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, in_brackets
+from nomad_exporter.verdicts.verdict import Verdict, cannot_reach, describe_failure, in_brackets
 
 NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "
@@ -59,10 +60,21 @@ def find_undiscovered(question: Question, discovery: Discovery) -> Verdict | Non
         lacks_clients = region.last_success is None
         if lacks_servers or (needs_clients and lacks_clients):
             failure = region.inventory.failure
-            message = f"The agents of {discovery.cluster} have not been discovered yet{in_brackets(failure)}."
+            message = _describe_undiscovered(discovery.cluster, failure)
             remedy = Remedy(failure_remedy(failure)) if failure else None
             return Verdict(question, VerdictReason.NOT_DISCOVERED, message, remedy)
     return None
+
+
+def _describe_undiscovered(cluster: str, failure: Failure | None) -> str:
+    """Say why agents are not discovered. If the first connection fails, begin with the address to which it goes."""
+    if failure and failure.place:
+        cause = describe_failure(replace(failure, detail=failure.detail_without_place))
+        if failure.is_unconnected:
+            return cannot_reach(failure.place, cause)
+        if failure.is_own:
+            return f"Cannot query Nomad at {failure.place} ({cause})."
+    return f"The agents of {cluster} have not been discovered yet{in_brackets(failure)}."
 
 
 def _find_refusal(question: Question, discovery: Discovery, names: Collection[str]) -> Verdict | None:

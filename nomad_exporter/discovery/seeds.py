@@ -10,6 +10,7 @@ from nomad_exporter.discovery.round import DiscoveryError, RoundContext
 from nomad_exporter.discovery.trust import Refusal, Seed, admit, certificate_name
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role
 from nomad_exporter.nomad.sources import MEMBERS, SELF, A, AgentSource
 
@@ -136,7 +137,7 @@ def ask_first_that_fits(attempts: Iterable[Agent], source: AgentSource[A], conte
             with context.connect(attempt) as wire:
                 return attempt, context.ask(wire, source.poll)
         except DiscoveryError as error:
-            if not error.failure.is_wrong_name:
+            if error.failure.mistake is not Mistake.WRONG_NAME:
                 raise
             failures.append(error.failure)
     raise DiscoveryError(failures[0])

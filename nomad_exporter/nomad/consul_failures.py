@@ -59,7 +59,7 @@ CONSUL_REMEDIES: Mapping[FailureReason, str] = {
     ),
     FailureReason.UNAUTHORIZED: (
         f"Check that the Consul token exists, has not expired, and has the rules {CONSUL_POLICY}. "
-        "Save its SecretID in a file, and set --consul.token-file to that file; see docs/security.md."
+        "Save its SecretID in a file, and set --consul.token-file to that file."
     ),
     FailureReason.REDIRECT: _CHECK_ADDRESS,
     FailureReason.STATUS: (

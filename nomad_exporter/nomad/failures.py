@@ -24,6 +24,8 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 
+from nomad_exporter.nomad.mistakes import RUN_INIT, WRONG_PORTS, Mistake
+
 
 class FailureReason(StrEnum):
     """The ``reason`` label of ``nomad_exporter_poll_failing``."""
@@ -82,6 +84,9 @@ EXPORTER_SIDE = frozenset(
 )
 """Reasons on the side of the exporter: its settings, credentials and resources, name resolution and its proxy."""
 
+_UNCONNECTED_REASONS = (FailureReason.DNS, FailureReason.REFUSED, FailureReason.UNREACHABLE)
+_UNCONNECTED_MISTAKES = (Mistake.NO_CONNECTION, *WRONG_PORTS.values())
+
 NO_CONNECTION_STATUSES = (502, 503)
 """Statuses with which a gateway reports that it has no connection to the agent. In contrast, 504 is a timeout."""
 
@@ -102,12 +107,14 @@ class Failure:
     """The credential file that caused the failure. Only the log and ``check`` may show this path."""
     is_client_certificate: bool = False
     """Whether the certificate that has expired is the exporter's own."""
-    is_wrong_name: bool = field(default=False, compare=False)
-    """Whether the agent's certificate lacks the expected name."""
+    mistake: Mistake | None = field(default=None, compare=False)
+    """The common mistake that the failure points to. Its remedy replaces the reason's general remedy."""
+    place: str = field(default="", compare=False)
+    """The address or the name with which ``at`` has begun the detail."""
     has_foreign_body: bool = False
     """Whether the body of an HTTP error is not one of Nomad's error messages."""
     remedy: str = ""
-    """A remedy for this very failure, which replaces the reason's general remedy."""
+    """A remedy for this very failure, which replaces that of the mistake and that of the reason."""
     is_leaderless: bool = False
     """Whether the server had no leader. The poll counts as failed, but does not replace the previous reading."""
     is_cut_short: bool = False
@@ -152,9 +159,20 @@ class Failure:
         """Whether the poll does not show whether the agent responds, as after a failed name resolution."""
         return not (self.proves_life or self.counts_against_life or self.is_foreign)
 
+    @property
+    def is_unconnected(self) -> bool:
+        """Whether the request has found no HTTP API at the address, as if the address were wrong."""
+        is_nothing_there = self.reason in _UNCONNECTED_REASONS or self.mistake in _UNCONNECTED_MISTAKES
+        return is_nothing_there and not self.has_partial_response
+
+    @property
+    def detail_without_place(self) -> str:
+        """The detail as it was before ``at``."""
+        return self.detail.removeprefix(f"{self.place}: ")
+
     def at(self, address: object) -> Failure:
         """Return a copy of the failure whose detail begins with ``address``."""
-        return replace(self, detail=f"{address}: {self.detail}")
+        return replace(self, detail=f"{address}: {self.detail}", place=str(address))
 
     def __str__(self) -> str:
         return f"{self.reason}: {self.detail}"
@@ -171,8 +189,8 @@ class FailureRow:
 FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     FailureReason.DNS: FailureRow(
         "The host name of the agent could not be resolved.",
-        "Check that the host name resolves on the machine or in the pod of the exporter. "
-        "Then correct the agent's address or the DNS configuration.",
+        "Check the host name in the address for a typo, and that the name resolves on the machine or in the pod of the "
+        "exporter. Then correct the address or the DNS configuration.",
     ),
     FailureReason.PROXY: FailureRow(
         "The proxy set by --nomad.proxy could not be reached, or refused to forward the poll.",
@@ -181,8 +199,8 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
     ),
     FailureReason.REFUSED: FailureRow(
         "The agent refused the connection (nothing listens at its address, or its Unix socket does not exist).",
-        "Check that the agent is running and that its address and port are right. "
-        "Then start the agent or correct the address. "
+        "Check that the address has the host and the port of the agent's HTTP API (4646 by default), and that the "
+        "agent runs (systemctl status nomad). Then correct the address or start the agent. "
         "An agent that is starting opens its HTTP port only after its first setup.",
     ),
     FailureReason.UNREACHABLE: FailureRow(
@@ -230,7 +248,7 @@ FAILURE_REASONS: dict[FailureReason, FailureRow] = {
         "and operator:read for /v1/operator/autopilot/health. "
         "Jobs are read with the token of --nomad.jobs-token-file, which needs list-jobs for /v1/jobs, and read-job for "
         "/v1/allocations and everything else about jobs. "
-        "Extend the policy or replace the token; see docs/security.md.",
+        f"Extend the policy or replace the token. {RUN_INIT}",
     ),
     FailureReason.REDIRECT: FailureRow(
         "The agent returned a redirect, which the exporter never follows.",
@@ -287,4 +305,8 @@ def failure_remedy(failure: Failure | None) -> str:
     """Return what to do about a failed poll, or an empty text if there is no failure."""
     if failure is None:
         return ""
-    return failure.remedy or FAILURE_REASONS[failure.reason].remedy
+    if failure.remedy:
+        return failure.remedy
+    if failure.mistake:
+        return failure.mistake.remedy
+    return FAILURE_REASONS[failure.reason].remedy

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT, Mistake
 from nomad_exporter.nomad.reply import Reply
 
 GATEWAY_STATUSES = (502, 503, 504)
@@ -41,16 +42,10 @@ TOKEN_ERRORS = (
 )
 """What Nomad's errors about the token itself contain, in lower case."""
 
-ANONYMOUS_REMEDY = (
-    "Create an ACL token with the read-only policy in docs/security.md. Save its Secret ID in a file, and set "
-    "--nomad.token-file to that file. You can also set NOMAD_TOKEN, or token_file for one agent in --config.file."
-)
-"""The remedy if a request without a token is denied."""
-
 IDENTITY_REMEDY = (
     "Before Nomad 1.11.1, a server does not accept a workload identity for /v1/agent/self, even if it is also a "
-    "client. Upgrade the server, or create an ACL token with the read-only policy in docs/security.md, and set "
-    "--nomad.token-file to a file with its Secret ID."
+    "client. Upgrade the server, or set --nomad.token-file to a file with the Secret ID of an ACL token that may read "
+    f"agents and nodes. {RUN_INIT}"
 )
 """The remedy if a server takes a workload identity for a malformed Secret ID."""
 
@@ -74,15 +69,17 @@ def classify_status(reply: Reply) -> Failure:
 
     if is_denied and not reply.has_sent_token:
         detail = f"HTTP {status}: permission denied, and no token is set"
-        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, remedy=ANONYMOUS_REMEDY)
+        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, mistake=Mistake.NO_TOKEN)
     if status == 500 and is_about_token and reply.has_sent_identity and _NOT_A_SECRET_ID in text:
         detail = "HTTP 500: the token is a workload identity, which this server cannot read"
         return Failure(FailureReason.UNAUTHORIZED, detail, remedy=IDENTITY_REMEDY)
     if is_denied or (status == 500 and is_about_token):
         detail = f"HTTP {status}: token rejected, or without permission"
-        return Failure(FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body)
+        return Failure(
+            FailureReason.UNAUTHORIZED, detail, has_foreign_body=has_foreign_body, mistake=Mistake.TOKEN_REJECTED
+        )
     if status == 400 and b"http request to an https server" in text:
-        return Failure(FailureReason.TLS, "agent speaks HTTPS, but its address starts with http://")
+        return Failure(FailureReason.TLS, Mistake.NEEDS_HTTPS.value.message, mistake=Mistake.NEEDS_HTTPS)
     if status == 407:
         return Failure(FailureReason.PROXY, "HTTP 407: the proxy requires authentication")
     if 300 <= status < 400:

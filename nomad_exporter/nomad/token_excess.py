@@ -41,14 +41,15 @@ EXCESS_TEXTS: Mapping[Excess, ExcessText] = {
         "the token that clients receive is a management token",
         "Whoever is root on a client can take over the cluster with it.",
         "Give the exporter a token with policy.hcl in --nomad.token-file, and for jobs a token with jobs-policy.hcl in "
-        "--nomad.jobs-token-file. Then replace the management token wherever it is used, and delete it; see "
-        "docs/security.md.",
+        "--nomad.jobs-token-file. Then replace the management token wherever it is used, and delete it. "
+        "To get both policies, run nomad-exporter init DIR.",
     ),
     Excess.LIST_JOBS: ExcessText(
         "the token that clients receive may list jobs",
         "Whoever is root on a client can use it to work out the specifications of jobs, including their env.",
         "If this exporter monitors jobs, first give it a token with jobs-policy.hcl in --nomad.jobs-token-file. Then "
-        "remove the namespace rules from the policies of the token that clients receive; see docs/security.md.",
+        "remove the namespace rules from the policies of the token that clients receive. "
+        "To get jobs-policy.hcl, run nomad-exporter init DIR.",
     ),
 }
 

@@ -16,7 +16,7 @@ from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.verdicts.verdict import Verdict, humanize, in_brackets, poll_reason
+from nomad_exporter.verdicts.verdict import Verdict, cannot_reach, describe_failure, humanize, in_brackets, poll_reason
 
 ANSWERED_BY_ANOTHER = "A gateway or another service responded in place of Nomad, so nothing is known of the agent"
 
@@ -104,6 +104,12 @@ def _was_never_reached(snapshot: Snapshot) -> bool:
     return snapshot.agent.is_discovered and snapshot[SELF].answer is None
 
 
+def _may_have_wrong_address(snapshot: Snapshot) -> bool:
+    """Return whether only the configuration says that an agent is at its address, because it has never answered."""
+    has_answered = any(state.answered for state in snapshot.states.values())
+    return snapshot.agent.registration is None and not has_answered
+
+
 def find_missing_polls(question: Question, snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> Verdict | None:
     """Return a verdict if the exporter has not polled the agent yet or not recently, otherwise None."""
     if snapshot.last_poll_ended is None:
@@ -120,11 +126,14 @@ def failed_poll_verdict(question: Question, snapshot: Snapshot, failure: Failure
     if failure is None:
         return Verdict(question, VerdictReason.POLL_ERROR, message)
     reason = poll_reason(failure)
+    if failure.is_unconnected and _may_have_wrong_address(snapshot):
+        message = cannot_reach(snapshot.agent.address, describe_failure(failure))
+        return Verdict(question, reason, message, Remedy(failure_remedy(failure)), named_failure=failure)
     remedy = Remedy(failure_remedy(failure)) if reason is VerdictReason.POLL_ERROR else None
     is_silent = reason is VerdictReason.UNRESPONSIVE or failure.reason is FailureReason.UNREACHABLE
     registration = snapshot.agent.registration
     if registration is None or not is_silent:
-        return Verdict(question, reason, message, remedy)
+        return Verdict(question, reason, message, remedy, named_failure=failure)
 
     with_status = message
     if registration.status:

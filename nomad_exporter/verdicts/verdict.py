@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from nomad_exporter.base import durations
 from nomad_exporter.nomad.failures import Failure, FailureReason
@@ -24,8 +24,8 @@ class Verdict:
     """A remedy for this situation; None if the general remedy of the reason applies."""
     not_checked: tuple[VerdictReason, ...] = ()
     """The problems that the exporter could not look for, so the agent may have them."""
-    named_failure: Failure | None = None
-    """The failed poll that the message of a quorum verdict describes, so that ``check`` does not repeat the failure."""
+    named_failure: Failure | None = field(default=None, compare=False)
+    """The failed poll that the message describes, if that poll alone has decided the verdict."""
 
     @property
     def ok(self) -> bool:
@@ -41,6 +41,12 @@ class Verdict:
     def remedy(self) -> Remedy:
         """What to do about the reason."""
         return self.own_remedy or _GENERAL_REMEDIES[self.reason]
+
+    @property
+    def is_fault_of_exporter(self) -> bool:
+        """Whether the answer is no only because a poll has failed on the exporter's side, as with a wrong CA."""
+        failure = self.named_failure
+        return failure is not None and failure.is_own and not self.is_proven([failure])
 
     def is_proven(self, failures: Collection[Failure]) -> bool:
         """Return whether the verdict can be blamed on the agent, given the failed polls that it rests on.
@@ -84,6 +90,11 @@ def describe_failure(failure: Failure) -> str:
     if poll_reason(failure) is VerdictReason.UNRESPONSIVE:
         return failure.detail
     return str(failure)
+
+
+def cannot_reach(address: object, detail: str) -> str:
+    """Return the message about an address at which Nomad has never been found."""
+    return f"Cannot reach Nomad at {address} ({detail})."
 
 
 def in_brackets(failure: Failure | None) -> str:

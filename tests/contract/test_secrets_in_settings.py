@@ -164,5 +164,5 @@ def test_running_exporter_shows_no_secret_in_the_place_of_a_path(folder: Path) -
         exporter.wait_for_line("token_file: must be the path of a file")
         visible = visible_text(exporter)
 
-    assert "token_file must be the path of a file with the token" in health[0]
+    assert "cannot find the token file" in health[0]
     assert MARKER not in visible + "".join(health)

@@ -14,7 +14,7 @@ from nomad_exporter.jobs.judge.states import JobState
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.model import Backlog, PlacementReason
 from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.verdicts.cluster import ClusterState
 from nomad_exporter.verdicts.reasons import VerdictReason
 
@@ -76,7 +76,8 @@ def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Pr
         for position, problem in enumerate(connected):
             cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
             if cause:
-                connected[position] = replace(problem, cause=cause)
+                remedy = cause.remedy if find_cause in _WITH_REMEDY_OF_CAUSE else problem.remedy
+                connected[position] = replace(problem, cause=cause, remedy=remedy)
     return connected
 
 
@@ -101,6 +102,27 @@ def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
         are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
         return [] if are_enough_left else lost_voters
     return lost_voters or list(quorum.absent)
+
+
+def _unseen_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the first agent that may be a server, if no server has ever reported its cluster."""
+    if any(cluster.key == problem.region and cluster.quorums for cluster in suspects.situation.clusters):
+        return None
+    for each in suspects.problems:
+        is_unseen = each.kind in (Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN) and not each.about.is_only_client
+        if is_unseen and each.region == problem.region:
+            return each
+    return None
+
+
+def _failed_discovery(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a discovery that has found no agent from which the jobs could be read."""
+    cluster = problem.region.cluster
+    if any(discovery.cluster == cluster and any(discovery.agents) for discovery in suspects.situation.discoveries):
+        return None
+    if any(state.name == cluster for state in suspects.situation.clusters):
+        return None
+    return suspects.find([Kind.NOT_DISCOVERED], RegionKey(cluster, UNKNOWN_REGION))
 
 
 def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
@@ -183,9 +205,14 @@ _BROKEN_JOBS = frozenset(
     }
 )
 
+_WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery)
+"""The rules whose effects only say what cannot be seen. Advice of their own would lead away from the mistake."""
+
 _RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
     (frozenset({*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
     (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
+    (frozenset({Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD}), _unseen_server),
+    (frozenset({Kind.JOBS_UNREAD}), _failed_discovery),
     (frozenset({Kind.CLIENT_SILENT}), _missing_node),
     (_BROKEN_JOBS, _node_of_lost_allocation),
     (_BROKEN_JOBS, _unhealthy_driver),

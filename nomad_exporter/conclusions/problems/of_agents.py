@@ -59,11 +59,11 @@ def _verdict_problem(
     kind = _find_kind(evaluation, situation.silence_of(evaluation))
 
     since = since_last_change(situation.timeline_of_agent(evaluation), situation.now)
-    health = snapshot[HEALTH]
-    if kind in _SILENT_KINDS and health.answered:
+    silent = snapshot[HEALTH] if snapshot[HEALTH].failure else snapshot[SELF]
+    if kind in _SILENT_KINDS and silent.failure and silent.answered:
         # The timeline begins again when the agent goes from not ready to not live, but the fault is the same.
         # A client may have run until its rest ended. With an earlier start, a reboot would be confirmed as a fault.
-        since = since_instant(health.answered + min(health.rest, health.age(situation.now)), situation.now)
+        since = since_instant(silent.answered + min(silent.rest, silent.age(situation.now)), situation.now)
 
     reason: VerdictReason | FailureReason = verdict.reason
     if reason is VerdictReason.POLL_ERROR and failures:

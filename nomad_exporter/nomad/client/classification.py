@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import socket
 import ssl
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 import requests
 
@@ -15,6 +15,7 @@ from nomad_exporter.nomad.client.errors import InvalidResponse, TooManyBytes
 from nomad_exporter.nomad.client.proxy import GatewayError, ProxyError
 from nomad_exporter.nomad.client.sockets import ConnectTimeout, connect_timeout
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 
 _log = logs.get_logger(__name__)
 
@@ -54,8 +55,17 @@ _NO_ROUTE = {errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EADDRNOTAVAIL}
 _AGENT_EXPIRED = 10
 """OpenSSL's verification result X509_V_ERR_CERT_HAS_EXPIRED: the certificate of the agent or of its CA has expired."""
 
-_WRONG_NAME = (62, 64)
-"""OpenSSL's verification results X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH."""
+_VERIFY_MISTAKES: Mapping[int | None, Mistake] = {
+    2: Mistake.WRONG_CA,  # UNABLE_TO_GET_ISSUER_CERT
+    7: Mistake.WRONG_CA,  # CERT_SIGNATURE_FAILURE, as with another CA of the same name
+    18: Mistake.WRONG_CA,  # DEPTH_ZERO_SELF_SIGNED_CERT
+    19: Mistake.WRONG_CA,  # SELF_SIGNED_CERT_IN_CHAIN
+    20: Mistake.WRONG_CA,  # UNABLE_TO_GET_ISSUER_CERT_LOCALLY
+    21: Mistake.WRONG_CA,  # UNABLE_TO_VERIFY_LEAF_SIGNATURE
+    62: Mistake.WRONG_NAME,  # HOSTNAME_MISMATCH
+    64: Mistake.WRONG_NAME,  # IP_ADDRESS_MISMATCH
+}
+"""The mistake behind each of OpenSSL's verification results, whose names begin with X509_V_ERR_."""
 
 _CLIENT_EXPIRED = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
 """OpenSSL's reason code for the alert with which the agent rejects an expired client certificate."""
@@ -70,6 +80,14 @@ _TLS_DETAILS = {
     "UNSUPPORTED_PROTOCOL": "agent does not support TLS 1.2 or later",
 }
 """The detail for each of OpenSSL's reason codes."""
+
+_TLS_MISTAKES = {
+    "WRONG_VERSION_NUMBER": Mistake.NEEDS_HTTP,
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": Mistake.NO_CLIENT_CERTIFICATE,
+    "SSLV3_ALERT_BAD_CERTIFICATE": Mistake.WRONG_CLIENT_CERTIFICATE,
+    "TLSV1_ALERT_UNKNOWN_CA": Mistake.WRONG_CLIENT_CERTIFICATE,
+}
+"""The mistake behind each of OpenSSL's reason codes."""
 
 
 def classify(error: BaseException, seconds: float) -> Failure:
@@ -138,12 +156,21 @@ def _build_failure(error: BaseException, reason: FailureReason, template: str, s
     if isinstance(error, GatewayError):
         return Failure(reason, detail, status=error.status)
     if isinstance(error, CredentialError):
-        return Failure(reason, detail, file=error.file)
+        return _credential_failure(error)
+    if isinstance(error, ConnectTimeout):
+        return Failure(reason, detail, mistake=Mistake.NO_CONNECTION)
     if tls_reason == _CLIENT_EXPIRED:
         return Failure(FailureReason.CERTIFICATE_EXPIRED, detail, is_client_certificate=True)
     if verify_code == _AGENT_EXPIRED:
         return Failure(FailureReason.CERTIFICATE_EXPIRED, detail)
-    return Failure(reason, detail, is_wrong_name=verify_code in _WRONG_NAME)
+    return Failure(reason, detail, mistake=_VERIFY_MISTAKES.get(verify_code) or _TLS_MISTAKES.get(tls_reason))
+
+
+def _credential_failure(error: CredentialError) -> Failure:
+    if error.setting == "token_file" and error.why_not_found:
+        mistake = Mistake.NO_TOKEN_FILE
+        return Failure(FailureReason.CREDENTIALS, f"{mistake.value.message}: {error.why_not_found}", mistake=mistake)
+    return Failure(FailureReason.CREDENTIALS, error.summary, file=error.file)
 
 
 def _unreachable(error: BaseException) -> Failure | None:

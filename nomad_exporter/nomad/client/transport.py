@@ -20,11 +20,12 @@ from nomad_exporter.nomad.agent import Address, Agent, AgentKey, Secret
 from nomad_exporter.nomad.client.classification import classify, is_unverified_certificate
 from nomad_exporter.nomad.client.connections import Connections
 from nomad_exporter.nomad.client.credentials import SharedCredentials
+from nomad_exporter.nomad.client.diagnosis import diagnose
 from nomad_exporter.nomad.client.exchange import Limits
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.proxy import proxy_headers
 from nomad_exporter.nomad.client.tls import Certificates
-from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.reply import Reply
 from nomad_exporter.nomad.sizes import MIB
 from nomad_exporter.nomad.token_validity import is_identity
@@ -73,6 +74,7 @@ class Transport:
         self._earlier_closures = 0
         self._prepared: dict[_TokenKind, _PreparedHeaders] = {}
         self._last_failure: Failure | None = None
+        self._has_replied = False
         self._is_closed = False
 
     def get(
@@ -96,9 +98,10 @@ class Transport:
                 path, self._choose_token(with_jobs_token=with_jobs_token), Limits(deadline, body_limit, accepts_gzip)
             )
         except Exception as error:  # noqa: BLE001  # The contract of this module: it never raises.
-            failure = self._classify(error, seconds)
+            failure = diagnose(classify(error, seconds), self.agent, has_replied=self._has_replied)
             is_unverified = is_unverified_certificate(error)
         else:
+            self._has_replied = True
             self._replace_last_failure(None)
             return reply
         previous_failure = self._replace_last_failure(failure)
@@ -215,12 +218,6 @@ class Transport:
             return credentials.token.reveal()
         return None
 
-    def _classify(self, error: Exception, seconds: float) -> Failure:
-        failure = classify(error, seconds)
-        if self.agent.is_discovered and failure.reason is FailureReason.TLS:
-            return replace(failure, remedy=_tls_remedy_after_discovery(self.agent, failure))
-        return failure
-
     def _replace_last_failure(self, failure: Failure | None) -> Failure | None:
         """Record how the newest request ended, and return how the request before it ended. None means a reply."""
         with self._lock:
@@ -262,18 +259,3 @@ def _auth_headers(agent: Agent, token: str | None) -> Mapping[str, str]:
     if agent.credentials.basic_auth:
         headers["Authorization"] = agent.credentials.basic_auth.to_header()
     return headers
-
-
-def _tls_remedy_after_discovery(agent: Agent, failure: Failure) -> str:
-    """Return the remedy for a TLS failure of a discovered agent, whose address and server name discovery chooses."""
-    if failure.is_wrong_name:
-        return (
-            f"Give the agent a certificate with the name {agent.tls.server_name}, which discovery requires. "
-            "To keep the agent's certificate, list the agent under agents in --config.file, and set its server_name "
-            "to a name in that certificate."
-        )
-    return (
-        "Check that the agent has TLS on (tls.http), and that --nomad.ca-file has the CA of the agent's certificate. "
-        "If the agent sets verify_https_client, also set --nomad.cert-file and --nomad.key-file. "
-        "If the agent needs TLS settings of its own, list the agent under agents in --config.file."
-    )

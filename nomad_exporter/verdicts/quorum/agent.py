@@ -10,6 +10,7 @@ from nomad_exporter.agents.attribution import is_answer_of
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.failures import failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.reports.remedy import Remedy
@@ -108,7 +109,8 @@ def agent_verdict(
     if server is None:
         failure = snapshot[SELF].failure
         message = f"The agent has not yet reported its cluster in /v1/agent/self{in_brackets(failure)}."
-        return quorum_verdict(VerdictReason.UNKNOWN, message, named_failure=failure)
+        remedy = Remedy(failure_remedy(failure)) if failure else None
+        return quorum_verdict(VerdictReason.UNKNOWN, message, remedy, named_failure=failure)
     expected = snapshot.agent.registration
     if expected and not is_answer_of(expected, server.view.agent_self):
         message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."

@@ -6,6 +6,7 @@ from nomad_exporter.agents.events import AgentChange, about_agent
 from nomad_exporter.changes.events import Event
 from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.conclusions.events import verdict_event
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.verdicts.reasons import Question, VerdictReason
 from nomad_exporter.verdicts.verdict import Verdict
 
@@ -20,6 +21,15 @@ def test_fields_end_with_agent_message_and_cluster() -> None:
         ("message", "Any."),
         ("nomad_cluster", "lab"),
     ]
+
+
+def test_agent_is_not_called_not_ready_for_a_fault_of_the_exporter() -> None:
+    failure = Failure(FailureReason.CREDENTIALS, "no token file")
+    verdict = Verdict(Question.READY, VerdictReason.POLL_ERROR, "Any.", named_failure=failure)
+
+    kind = verdict_event(("lab", "s1"), verdict).kind
+
+    assert (kind.name, kind.message) == ("not_ready", "agent state unknown")
 
 
 def test_default_cluster_is_not_named() -> None:

@@ -6,11 +6,12 @@ from types import SimpleNamespace
 
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 from tests.support.discovery import Watcher, seed
 
 SERVER_NAME = "server.global.nomad"
 CLIENT_NAME = "client.global.nomad"
-WRONG_NAME = Failure(FailureReason.TLS, "the certificate has another name", is_wrong_name=True)
+WRONG_NAME = Failure(FailureReason.TLS, "the certificate has another name", mistake=Mistake.WRONG_NAME)
 
 
 class WatcherWithCertificate(Watcher):

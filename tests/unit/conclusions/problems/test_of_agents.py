@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import re
+
+from msgspec.structs import replace
+
 from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.problems.problem import Since
@@ -34,6 +38,23 @@ def test_dead_agent_is_one_problem_whichever_verdicts_and_polls_show_it():
         assert (problem.kind, problem.reason, problem.since) == (Kind.AGENT_SILENT, "unresponsive", Since(NOW.wall))
         assert problem.remedy.advice == VERDICT_REASONS[VerdictReason.UNRESPONSIVE].remedy
         assert "connection refused" in problem.message
+
+
+def test_agent_that_has_never_answered_may_have_a_wrong_address():
+    [problem] = problems(*DEAD)
+
+    assert re.fullmatch(r"Cannot reach Nomad at http://\S+ \(connection refused\)\.", problem.message)
+    assert problem.remedy.advice == FAILURE_REASONS[FailureReason.REFUSED].remedy
+
+
+def test_client_that_answers_only_health_is_silent_since_its_last_other_answer():
+    later = NOW + 300.0
+    no_answer = failed(SELF, FailureReason.RESET, "closed")
+    store = store_of(*CLIENT, replace(no_answer, began=later), replace(CLIENT[0], began=later))
+
+    [problem] = find_problems(situation_of_agents(site_of(store), store.entries(), later))
+
+    assert (problem.kind, problem.since) == (Kind.CLIENT_SILENT, Since(NOW.wall))
 
 
 def test_poll_error_is_named_by_the_failed_poll():

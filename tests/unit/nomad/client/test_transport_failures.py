@@ -369,7 +369,6 @@ def test_failure_names_unusable_credential_file(credentials: Credentials, tls: T
 @pytest.mark.parametrize(
     ("credentials", "tls", "detail"),
     [
-        (Credentials(token_file=MISSING), Tls(), "token_file must be the path of a file with the token"),
         (Credentials(), Tls(ca_file=MISSING), "ca_file must be the path of a PEM file with CA certificates"),
         (
             Credentials(),
@@ -377,7 +376,7 @@ def test_failure_names_unusable_credential_file(credentials: Credentials, tls: T
             "cert_file must be the path of a PEM file with the certificate",
         ),
     ],
-    ids=["token", "CA", "client certificate"],
+    ids=["CA", "client certificate"],
 )
 def test_failure_names_setting_of_missing_credential_file(credentials: Credentials, tls: Tls, detail: str) -> None:
     failure = send_request(Address("https", LOOPBACK, free_port()), credentials, tls)

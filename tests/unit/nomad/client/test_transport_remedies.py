@@ -1,4 +1,4 @@
-"""Failures whose cause the transport knows exactly: a missing token, and the certificate of a discovered agent."""
+"""Failures that point to a common mistake, and so have a remedy of their own."""
 
 from __future__ import annotations
 
@@ -8,14 +8,16 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.base.clock import now
-from nomad_exporter.nomad.agent import Agent, Credentials, Secret, Tls
+from nomad_exporter.nomad.agent import Address, Agent, Credentials, Secret, Tls
+from nomad_exporter.nomad.client.diagnosis import diagnose
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
-from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
+from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent
-from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentials, tls_agent
+from tests.support.transports import CREDENTIALS, ServerContext, fresh_credentials, https, tls_agent
 from tests.support.waiting import PATIENCE
 
 DENYING = "2.0.5/acl/anonymous"
@@ -29,12 +31,64 @@ def failure_of(agent: Agent) -> Failure:
     return failure
 
 
+def assert_mistake(failure: Failure, mistake: Mistake) -> None:
+    """Assert that a failure has the remedy of a mistake, and the words by which the manual lists that mistake."""
+    assert failure_remedy(failure) == mistake.remedy
+    assert mistake.value.message in failure.detail
+
+
+def test_missing_token_file_is_named_without_its_path(tmp_path: Path) -> None:
+    with RecordedAgent(DENYING) as recorded:
+        failure = failure_of(Agent("s1", recorded.address, Credentials(token_file=tmp_path / "maybe-the-secret")))
+
+    assert failure == Failure(FailureReason.CREDENTIALS, "cannot find the token file: No such file or directory")
+    assert_mistake(failure, Mistake.NO_TOKEN_FILE)
+
+
+def test_agent_without_tls_needs_http() -> None:
+    with RecordedAgent(DENYING) as recorded:
+        failure = failure_of(Agent("s1", https(recorded.address), tls=Tls(skip_verify=True)))
+
+    assert_mistake(failure, Mistake.NEEDS_HTTP)
+
+
+def test_missing_ca_and_wrong_ca_have_different_remedies(other_ca_file: Path, server_context: ServerContext) -> None:
+    with tls_agent(server_context()) as address:
+        assert_mistake(failure_of(Agent("s1", address)), Mistake.NO_CA)
+        assert_mistake(failure_of(Agent("s1", address, tls=Tls(ca_file=other_ca_file))), Mistake.WRONG_CA)
+
+
+@pytest.mark.parametrize(
+    ("port", "is_discovered", "has_replied", "mistake"),
+    [
+        (4647, False, False, Mistake.RPC_PORT),
+        (4648, False, False, Mistake.GOSSIP_PORT),
+        (4646, False, False, None),
+        pytest.param(4647, False, True, None, id="HTTP has worked there"),
+        pytest.param(4647, True, False, None, id="the agent advertises the port"),
+    ],
+)
+def test_port_is_blamed_only_if_nothing_shows_that_it_is_right(
+    port: int, is_discovered: bool, has_replied: bool, mistake: Mistake | None
+) -> None:
+    agent = Agent("s1", Address("http", "127.0.0.1", port), is_discovered=is_discovered)
+
+    assert diagnose(Failure(FailureReason.RESET, "closed"), agent, has_replied=has_replied).mistake is mistake
+
+
+def test_bad_client_certificate_is_a_missing_one_if_none_is_set() -> None:
+    rejected = Failure(FailureReason.TLS, "rejected", mistake=Mistake.WRONG_CLIENT_CERTIFICATE)
+    agent = Agent("s1", Address("https", "127.0.0.1", 4646))
+
+    assert diagnose(rejected, agent, has_replied=False).mistake is Mistake.NO_CLIENT_CERTIFICATE
+
+
 def test_denial_without_a_token_says_how_to_set_one() -> None:
     with RecordedAgent(DENYING) as recorded:
         failure = failure_of(Agent("s1", recorded.address, Credentials()))
 
     assert str(failure) == "unauthorized: HTTP 403: permission denied, and no token is set"
-    assert "--nomad.token-file" in failure_remedy(failure)
+    assert_mistake(failure, Mistake.NO_TOKEN)
     assert failure.proves_life
 
 
@@ -43,15 +97,15 @@ def test_denial_with_a_token_is_about_that_token() -> None:
         failure = failure_of(Agent("s1", recorded.address, CREDENTIALS))
 
     assert failure.detail == "HTTP 403: token rejected, or without permission"
-    assert failure_remedy(failure) == FAILURE_REASONS[FailureReason.UNAUTHORIZED].remedy
+    assert failure_remedy(failure) == Mistake.TOKEN_REJECTED.remedy
 
 
 @pytest.mark.parametrize(
     ("situation", "token", "cause", "advice"),
     [
         ("1.10.5/acl/malformed", IDENTITY, "a workload identity, which this server cannot read", "Before Nomad 1.11.1"),
-        ("1.10.5/acl/malformed", "no-uuid", "token rejected", "Check that the token exists"),
-        (DENYING, IDENTITY, "token rejected", "Check that the token exists"),
+        ("1.10.5/acl/malformed", "no-uuid", "token rejected", "Check that this cluster knows the token"),
+        (DENYING, IDENTITY, "token rejected", "Check that this cluster knows the token"),
     ],
 )
 def test_version_is_blamed_only_if_a_server_takes_an_identity_for_a_secret_id(
@@ -82,7 +136,7 @@ def test_listed_agent_may_get_another_server_name(ca_file: Path, server_context:
     with tls_agent(server_context("server.global.nomad")) as address:
         failure = failure_of(Agent("a1", address, tls=Tls(ca_file=ca_file)))
 
-    assert "--nomad.server-name" in failure_remedy(failure)
+    assert_mistake(failure, Mistake.WRONG_NAME)
 
 
 def test_discovered_agent_with_an_unknown_ca_needs_only_the_ca_file(

@@ -16,6 +16,7 @@ import trustme
 from nomad_exporter.nomad.agent import Tls
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake
 from nomad_exporter.nomad.sources import SELF
 from tests.support.agents import RecordedAgent, Script, scripted, sending
 from tests.support.answers import recorded
@@ -153,6 +154,7 @@ def test_missing_client_certificate_is_a_tls_failure(ca_file: Path, server_conte
         failure = send_request(https(address), tls=Tls(ca_file=ca_file))
 
     assert failure == Failure(FailureReason.TLS, "agent requires a client certificate")
+    assert failure.mistake is Mistake.NO_CLIENT_CERTIFICATE
 
 
 def test_client_certificate_of_another_ca_is_a_tls_failure(
@@ -164,6 +166,7 @@ def test_client_certificate_of_another_ca_is_a_tls_failure(
         )
 
     assert failure == Failure(FailureReason.TLS, "agent does not trust the CA of the client certificate")
+    assert failure.mistake is Mistake.WRONG_CLIENT_CERTIFICATE
 
 
 def test_agent_with_tls_1_1_is_a_tls_failure(ca_file: Path, server_context: ServerContext) -> None:
