@@ -136,10 +136,10 @@ VERDICT_REASONS: Mapping[VerdictReason, ReasonRow] = {
     ),
     VerdictReason.SEVERAL_AGENTS: ReasonRow(
         (Question.READY, Question.QUORUM),
-        "It is not clear which agent the answers are about. Different agents answer at the agent's address in turn, as "
-        "behind a load balancer. Or another agent answers at the address of a discovered one. Or, for quorum, a client "
-        "has the name of a server. In that case, ask an exporter that monitors the server under this name, or rename "
-        "the client.",
+        "It is not clear which agent the answers are about. Usually, different agents answer at the agent's address in "
+        "turn, as behind a load balancer, or another agent answers at the address of a discovered agent. "
+        "The quorum verdict also has this reason if you ask about a client that has the same name as a server. Then "
+        "rename the client, or ask an exporter that monitors the server under this name.",
         "Check what the agent's address refers to. Then set the address of one agent, not of a load balancer, and list "
         "every other agent with an address of its own. The reason ends with a reload that changes the address, or "
         f"after the same agent has answered {RECOVERY_ANSWERS} polls of /v1/agent/self in a row (five minutes by "

@@ -9,6 +9,7 @@ from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.of_agents import problems_of_agents
 from nomad_exporter.conclusions.problems.of_checks import problems_of_checks
 from nomad_exporter.conclusions.problems.of_clusters import problems_of_clusters
+from nomad_exporter.conclusions.problems.of_coverage import problems_of_coverage
 from nomad_exporter.conclusions.problems.of_critical_jobs import problems_of_critical_jobs
 from nomad_exporter.conclusions.problems.of_exporter import problems_of_exporter
 from nomad_exporter.conclusions.problems.of_jobs import problems_of_jobs
@@ -26,6 +27,7 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_jobs,
     problems_of_checks,
     problems_of_exporter,
+    problems_of_coverage,
 )
 
 _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}

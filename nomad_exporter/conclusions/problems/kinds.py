@@ -57,8 +57,14 @@ class Kind(Enum):
         "it is unknown whether cluster {regions} can lose a server",
         "it is unknown whether clusters {regions} can lose a server",
     )
+    # A case of ``CLUSTER_UNKNOWN`` with a title of its own.
+    SERVERS_LEFT_OUT = KindRow(
+        _UNKNOWN,
+        "the exporter monitors too few servers to judge cluster {regions}",
+        "the exporter monitors too few servers to judge clusters {regions}",
+    )
 
-    NOT_DISCOVERED = KindRow(_UNKNOWN, "the agents of {regions} are not discovered")
+    NOT_DISCOVERED = KindRow(_UNKNOWN, "the exporter cannot list the agents of cluster {regions}")
     # The agent is a server, or its role is not known.
     AGENT_SILENT = KindRow(_WARNING, "{names} does not respond{place}", "{names} do not respond{place}")
     NODE_LOST = KindRow(_WARNING, "client {names} is lost{place}", "{count} clients are lost{place}")
@@ -125,6 +131,7 @@ class Kind(Enum):
     NODE_INELIGIBLE = KindRow(_NOTICE, "client {names} is ineligible{place}", "{count} clients are ineligible{place}")
     NODE_DRAINING = KindRow(_NOTICE, "client {names} is draining{place}", "{count} clients are draining{place}")
 
+    AGENTS_LEFT_OUT = KindRow(_NOTICE, "the exporter monitors only a part of {regions}")
     NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
     JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")
     CHECKS_NOT_MONITORED = KindRow(_NOTICE, "not all service checks{place} are monitored")
@@ -132,7 +139,9 @@ class Kind(Enum):
     @property
     def label(self) -> str:
         """The value of the label ``kind``."""
-        return self.name.lower()
+        # Other exporters may monitor the other servers. Queries that join their answers need one label for both kinds.
+        kind = Kind.CLUSTER_UNKNOWN if self is Kind.SERVERS_LEFT_OUT else self
+        return kind.name.lower()
 
 
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)

@@ -29,6 +29,16 @@ def describe_voters(state: QuorumState, effect: str = "") -> str:
     return _end_with_causes(message, state)
 
 
+def describe_unmonitored(state: QuorumState) -> str:
+    """Format the message about a group whose state is unknown only because it ``has_too_few_monitored``."""
+    total = state.count.total
+    monitored = total - len(state.unmonitored)
+    return (
+        f"The exporter monitors only {monitored} of {total} voters, so it cannot confirm that the others are healthy "
+        f"(not monitored: {format_names(state, state.unmonitored)})."
+    )
+
+
 def describe_stall(state: QuorumState) -> str:
     """Format the message about a leader that cannot commit its entries."""
     return _end_with_causes("Too few voters acknowledge the leader's entries, so the cluster takes no writes", state)

@@ -14,11 +14,14 @@ from nomad_exporter.verdicts.quorum.messages import format_names
 from nomad_exporter.verdicts.quorum.state import QuorumState
 from nomad_exporter.verdicts.reasons import LAST_RESORT
 
-LIST_EVERY_SERVER = Remedy(
-    "List every server in --config.file, or set --nomad.discover. Until then, check that every server responds (nomad "
-    "server members) before you stop this one."
+MONITOR_WHOLE_CLUSTER = (
+    "To monitor the whole cluster, add --nomad.discover, or an entry under discover if --config.file lists your agents."
 )
-"""The remedy if the exporter monitors only one server of a cluster."""
+
+LIST_EVERY_SERVER = Remedy(
+    f"{MONITOR_WHOLE_CLUSTER} Until then, check that every server responds (nomad server members) before you stop one."
+)
+"""The remedy if the exporter monitors too few servers of a cluster."""
 
 
 REPAIR_EACH_SERVER = Remedy(

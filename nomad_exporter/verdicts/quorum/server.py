@@ -6,8 +6,9 @@ from functools import partial
 
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.verdicts.quorum.count import is_safe
-from nomad_exporter.verdicts.quorum.messages import describe_stall, describe_voters, format_names
+from nomad_exporter.verdicts.quorum.messages import describe_stall, describe_unmonitored, describe_voters, format_names
 from nomad_exporter.verdicts.quorum.remedies import (
+    LIST_EVERY_SERVER,
     REPAIR_EACH_SERVER,
     evidence_remedy,
     lost_quorum_remedy,
@@ -105,6 +106,8 @@ def find_problem(
         return None
     # The stop is not proven safe. If it were safe with all unknown voters healthy, only evidence is missing.
     if is_safe(count.healthy + count.unknown, count.quorum_size, may_be_healthy_voter):
+        if state.has_too_few_monitored:
+            return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_unmonitored(state), LIST_EVERY_SERVER)
         return quorum_verdict(VerdictReason.INSUFFICIENT_EVIDENCE, describe_voters(state), evidence_remedy(state))
     message = f"Do not stop: {describe_voters(state, effect)}"
     return quorum_verdict(VerdictReason.WOULD_LOSE_QUORUM, message, shortage_remedy(state))

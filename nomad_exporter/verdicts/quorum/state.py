@@ -20,7 +20,7 @@ from nomad_exporter.verdicts.quorum.count import (
     is_proven_healthy,
     is_unhealthy,
 )
-from nomad_exporter.verdicts.quorum.evidence import Loss, collect_evidence, find_doubt, find_lost
+from nomad_exporter.verdicts.quorum.evidence import MISSING_EVIDENCE, Loss, collect_evidence, find_doubt, find_lost
 from nomad_exporter.verdicts.quorum.group import MAX_CONFIGURATIONS, RaftGroup, authoritative_view, other_views
 from nomad_exporter.verdicts.quorum.leader import Leader, find_elected_leader, find_leader
 from nomad_exporter.verdicts.quorum.lookup import ServerLookup, build_lookup
@@ -99,6 +99,22 @@ class QuorumState:
             VoterHealth.UNHEALTHY: len(self.lost),
             VoterHealth.UNKNOWN: self.count.total - self.count.healthy - len(self.lost),
         }
+
+    @property
+    def unmonitored(self) -> list[RaftServer]:
+        """The voters that are unknown because the exporter does not poll them, although gossip calls them alive."""
+        return [voter for voter in self.unknown if self.evidence[voter] == {EvidenceSource.GOSSIP: True}]
+
+    @property
+    def has_too_few_monitored(self) -> bool:
+        """Whether some voters are ``unmonitored``, and nothing suggests a fault of any voter."""
+        is_any_unhealthy = self.count.healthy + self.count.unknown < self.count.total
+        if is_any_unhealthy or self.lost or self.has_conflict or not self.unmonitored:
+            return False
+        # A follower's log is compared with its leader's log. So without the leader, even a polled voter is unknown.
+        is_leader_unmonitored = self.leader in [self.names[voter] for voter in self.unmonitored]
+        doubts = {doubt for voter, doubt in self.unknown.items() if voter not in self.unmonitored}
+        return not doubts or (is_leader_unmonitored and doubts == {MISSING_EVIDENCE[EvidenceSource.DIRECT]})
 
     @property
     def is_quorum_lost(self) -> bool:

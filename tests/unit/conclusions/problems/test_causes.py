@@ -4,14 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.conclusions.region_nodes import NodesGap
+from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.discovery.cluster import Discovery, Region
+from nomad_exporter.discovery.inventory import Inventory
+from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import Failure, FailureReason
 from tests.support.clusters import followers, pass_time
 from tests.support.discovery import Watcher
-from tests.support.fleets import cluster, dead, leaderless
+from tests.support.fleets import AT, agent, cluster, dead, leaderless
 from tests.support.node_lists import REGION, down, judged, node
 from tests.support.region_jobs import gap, given_up, read
 from tests.support.situations import problems_of, situation_of, with_dead
@@ -98,3 +104,27 @@ def test_dead_server_stays_one_problem_after_autopilot_has_removed_it():
     assert chains(later) == chains(at_first) == [["no_tolerance", "agent_silent s3"], ["agent_silent s3"]]
     assert [problem.remedy for problem in later] == [problem.remedy for problem in at_first]
     assert later[1].since == at_first[1].since
+
+
+def test_agent_that_has_never_answered_is_why_nothing_is_known_and_has_the_only_remedy():
+    problems = problems_of({"s1": dead(Snapshot(agent("s1")))})
+
+    assert chains(problems) == [["agent_silent s1"], ["cluster_unknown", "agent_silent s1"]]
+    assert problems[1].remedy == problems[0].remedy
+
+
+def test_seed_that_cannot_be_reached_is_why_jobs_are_unknown_and_has_the_only_remedy():
+    seed = Seed(agent("s1"))
+    failure = Failure(FailureReason.REFUSED, "connection refused").at(seed.agent.address)
+    discovery = Discovery((seed,), regions={"global": Region(Inventory(failure=failure))})
+
+    cause, effect = find_problems(Situation(now=AT, agents=[], discoveries=[discovery], jobs=[gap(GapReason.UNREAD)]))[
+        :2
+    ]
+
+    assert cause.message == f"Cannot reach Nomad at {seed.agent.address} (connection refused)."
+    assert (effect.kind, effect.cause, effect.remedy) == (Kind.JOBS_UNREAD, cause, cause.remedy)
+
+
+def test_problem_of_tolerance_counts_the_voters_and_answers_no_question():
+    assert problems_of(with_dead("s3"))[0].message == "2 of 3 voters healthy, 2 needed (s3 is not responding)."

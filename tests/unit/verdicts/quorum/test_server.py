@@ -523,10 +523,10 @@ def test_gossip_alone_is_insufficient_unless_trusted(thresholds: Thresholds, rea
     [
         pytest.param([1], THRESHOLDS, True, id="one server"),
         pytest.param([1], WITH_AUTOPILOT, False, id="one server, autopilot without an answer"),
-        pytest.param([1, 2], THRESHOLDS, False, id="two servers"),
+        pytest.param([1, 2], THRESHOLDS, True, id="two servers"),
     ],
 )
-def test_remedy_for_one_monitored_server_is_to_list_every_server(
+def test_remedy_for_too_few_monitored_servers_is_to_monitor_all(
     monitor: list[int], thresholds: Thresholds, is_own: bool
 ) -> None:
     verdict = quorum(cluster(3, monitor=monitor), "s1", thresholds)
@@ -543,9 +543,18 @@ def test_remedy_differs_if_the_other_servers_are_listed_but_do_not_respond() -> 
     assert str(verdict.remedy) == VERDICT_REASONS[verdict.reason].remedy
 
 
-def test_message_says_that_gossip_is_the_only_evidence() -> None:
-    assert quorum(cluster(3, monitor=[1]), "s1").message == (
-        "1 of 3 voters healthy, 2 needed (s2.global, s3.global unknown: gossip is the only evidence)."
+@pytest.mark.parametrize("number", [1, 2], ids=["leader", "follower"])
+def test_message_names_the_voters_that_are_not_monitored(number: int) -> None:
+    assert quorum(cluster(3, monitor=[number]), f"s{number}").message == (
+        "The exporter monitors only 1 of 3 voters, so it cannot confirm that the others are healthy "
+        f"(not monitored: s{3 - number}.global, s3.global)."
+    )
+
+
+def test_voters_that_are_not_monitored_hide_no_failed_voter() -> None:
+    assert quorum(cluster(5, monitor=[1], failed=[5]), "s1").message == (
+        "1 of 5 voters healthy, 3 needed (s5.global is not responding; "
+        "s2.global, s3.global, s4.global unknown: gossip is the only evidence)."
     )
 
 

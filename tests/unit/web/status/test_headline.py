@@ -45,7 +45,11 @@ REJECTED = Failure(FailureReason.UNAUTHORIZED, "the jobs token is rejected")
             Tone.BAD,
             "Cluster default/global has no known leader",
         ),
-        (cluster(3, monitor=[1]), Tone.UNKNOWN, "It is unknown whether cluster default/global can lose a server"),
+        (
+            cluster(3, monitor=[1]),
+            Tone.UNKNOWN,
+            "The exporter monitors too few servers to judge cluster default/global",
+        ),
         ({"c1": client("c1")}, Tone.OK, "c1 is ready"),
         ({name: client(name) for name in ("c1", "c2")}, Tone.OK, "2 of 2 machines are ready"),
         ({name: dead(client(name)) for name in ("c1", "c2")}, Tone.WARN, "2 clients do not respond"),

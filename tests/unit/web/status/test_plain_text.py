@@ -93,7 +93,7 @@ def test_problems_come_first_then_clusters_notices_and_agents() -> None:
     assert problems.startswith("Problems:\n")
     assert "\n    Remedy: " in problems
     assert notices.startswith("Notices:\n")
-    assert first.startswith("Cluster default/global: unknown: 1 of 3 voters healthy, 2 needed")
+    assert first.startswith("Cluster default/global: unknown: The exporter monitors only 1 of 3 voters")
     assert nodes == "  Nodes of default/global: unknown"
     assert servers == f"  Leader of default/global: a1; {SAFE_TO_STOP}: none"
     assert agent_line == f"OK a1 ready: {SERVER_IS_READY}"
