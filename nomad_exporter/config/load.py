@@ -136,7 +136,7 @@ def _build_monitored(
     if file.agents or file.seeds:
         return _monitor_listed(raw, file, settings, host_name)
     if settings.discover:
-        return _monitor_region(raw, settings, host_name)
+        return _monitor_region(raw, file, settings, host_name)
     return _monitor_default_agent(raw, settings, host_name, get_node_name)
 
 
@@ -150,18 +150,21 @@ def _monitor_listed(raw: RawSettings, file: File, settings: Settings, host_name:
         *warnings.about_ignored_settings(raw),
         *warnings.about_listed_agents(agent_entries, agents),
         *warnings.about_listed_agents(seed_entries, [seed.agent for seed in seeds]),
+        *warnings.about_similar_clusters([*agents, *(seed.agent for seed in seeds)]),
     )
     # Remove duplicates, because an entry of ``defaults`` causes the same warning for every agent.
     return _Monitored(agents=agents, seeds=seeds, warnings=tuple(dict.fromkeys(lines)))
 
 
-def _monitor_region(raw: RawSettings, settings: Settings, host_name: str) -> _Monitored:
+def _monitor_region(raw: RawSettings, file: File, settings: Settings, host_name: str) -> _Monitored:
     """Return the default agent as a seed. With ``--nomad.agent-name``, that agent is also ``Config.own_agent``."""
     agent = build_agent(settings, host_name)
     if task.is_task_agent(raw):
         agent = task.with_workload_identity(agent, raw.environment)
     seeds = (build_seed(settings, agent),)
     lines = tuple(warnings.about_default_agent(agent, settings, raw))
+    if raw.file and not file.keys and not raw.origin("address"):
+        lines = (f"{raw.file} is empty: monitoring the region of the default address {agent.address}", *lines)
     if settings.agent_name:
         return _Monitored(agents=(agent,), seeds=seeds, own_agent=agent.name, warnings=lines)
     return _Monitored(seeds=seeds, warnings=lines)

@@ -6,7 +6,8 @@ Each warning is one line that names the flag, the variable, the line of the file
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from nomad_exporter.base.text import format_list
 from nomad_exporter.config.errors import ConfigError
@@ -115,6 +116,19 @@ def about_listed_agents(listed: Sequence[AgentEntries], agents: Sequence[Agent])
         first = first_at_address.setdefault(agent.address, agent)
         if first is not agent:
             yield address_node.describe(f"is also the address of {first.name}: one agent is polled and counted twice")
+
+
+def about_similar_clusters(agents: Iterable[Agent]) -> Iterator[str]:
+    """Yield a warning for each set of cluster names that differ only in letter case."""
+    spellings: dict[str, list[str]] = defaultdict(list)
+    for name in dict.fromkeys(agent.cluster for agent in agents):
+        spellings[name.casefold()].append(name)
+    for names in spellings.values():
+        if len(names) > 1:
+            yield (
+                f"cluster names {format_list(names)} differ only in letter case, and count as separate clusters; "
+                "use one spelling for one cluster"
+            )
 
 
 def about_exposed_credentials(agents: Sequence[Agent], seeds: Sequence[Seed]) -> Iterator[str]:

@@ -31,6 +31,24 @@ def test_address_without_port_has_a_warning(load: Load, tmp_path: Path, text: st
     assert warnings == (f"{named} has no port, using 443; the default port of Nomad is 4646",)
 
 
+def test_cluster_names_that_differ_only_in_case_have_a_warning(load: Load) -> None:
+    config = load(
+        "agents: [{name: a, address: 'http://a:4646', cluster: production}]\n"
+        "discover: [{address: 'http://b:4646', cluster: PRODUCTION}]\n"
+    )
+
+    [warning] = config.warnings
+    assert warning.startswith("cluster names production, PRODUCTION differ only in letter case")
+
+
+@pytest.mark.parametrize(("flags", "words"), [({}, "lists no agents"), ({"discover": True}, "is empty")])
+def test_empty_file_has_a_warning_with_the_default_address(load: Load, flags: dict[str, bool], words: str) -> None:
+    [warning] = load("# nothing\n", **flags).warnings
+
+    assert f"fleet.yml {words}: monitoring" in warning
+    assert warning.endswith(":4646")
+
+
 def test_address_of_two_agents_has_a_warning(load: Load, tmp_path: Path) -> None:
     config = load("agents:\n- {name: a, address: 'http://n:4646'}\n- {name: b, address: 'http://n:4646/'}\n")
 
