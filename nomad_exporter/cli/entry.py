@@ -22,6 +22,17 @@ from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 USAGE_ERROR = 2
 INTERNAL_ERROR = 70
 
+_HELP = """Prometheus exporter and health bridge for HashiCorp Nomad agents.
+
+\b
+Examples:
+  # Try it on a simulated cluster, without Nomad.
+  nomad-exporter demo
+  # Monitor a whole cluster through any one agent, then open localhost:9441.
+  nomad-exporter --nomad.address http://s1:4646 --nomad.discover
+  # Write ACL policies, alerts and dashboards, and print the next steps.
+  nomad-exporter init setup --nomad.address http://s1:4646 --nomad.discover"""
+
 
 @dataclass(frozen=True, slots=True)
 class LazyCommand:
@@ -102,7 +113,7 @@ def command() -> click.Group:
         invoke_without_command=True,
         subcommand_metavar=" ".join(f"| {name} …" for name in COMMANDS),
         params=[*options(), check, auto_reload],
-        help="Prometheus exporter and health bridge for HashiCorp Nomad agents.",
+        help=_HELP,
         epilog=EPILOG,
         context_settings=CONTEXT,
     )

@@ -26,9 +26,9 @@ Completion in bash; likewise with zsh_source and fish_source:
 eval "$(_NOMAD_EXPORTER_COMPLETE=bash_source nomad-exporter)"
 
 \b
-Documentation: README.md and docs/ of the source, which the deb and the
-rpm install in /usr/share/doc/nomad-exporter/. A running exporter
-explains alerts at /runbooks and failures at /reasons."""
+A running exporter explains alerts at /runbooks and failures at /reasons.
+The manual comes with the source, and the deb and the rpm install it in
+/usr/share/doc/nomad-exporter/."""
 """The end of the help of these commands."""
 
 _GENERAL = "General"

@@ -61,6 +61,15 @@ The intervals are so long that they limit neither the timeout nor the age of an 
 
 _HELP = """Check agents or jobs once, without a running exporter.
 
+\b
+Examples:
+  # Is the agent on this machine ready?
+  nomad-exporter check
+  # May the server s1 be stopped? NOMAD_ADDR can be that of any agent.
+  nomad-exporter check quorum --agent s1 --nomad.discover
+  # Does the job web run as it should?
+  nomad-exporter check jobs --job web --nomad.discover
+
 Prints one line per agent, for quorum one per cluster, for jobs a summary and the failing jobs, then the remedies; the
 exit code is the result.
 

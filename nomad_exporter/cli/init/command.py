@@ -23,6 +23,15 @@ from nomad_exporter.config.raw import locate
 
 _HELP = """Write ACL policies and files for Prometheus, Alertmanager and Grafana into DIR, and print the next commands.
 
+\b
+Examples:
+  # Write the files for a cluster into the folder setup.
+  nomad-exporter init setup --nomad.address http://s1:4646 --nomad.discover
+  # Write the files for all clusters of a configuration file.
+  nomad-exporter init setup --config.file exporter.yml
+  # Renew the rules and the dashboards after an upgrade.
+  nomad-exporter init setup --config.file exporter.yml --update
+
 Pass the settings with which you will start the exporter. This command needs no token and sends none. It also works
 if Nomad cannot be reached, and then says what it has assumed.
 

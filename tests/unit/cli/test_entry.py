@@ -502,7 +502,22 @@ def test_help_names_documentation(name: str, capsys: pytest.CaptureFixture[str])
     selected = COMMANDS[name].load() if name else command()
     selected.main(["--help"], standalone_mode=False)
 
-    assert "\n  Documentation: README.md and docs/ " in capsys.readouterr().out
+    assert "\n  A running exporter explains alerts at /runbooks" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("name", ["", "check", "init"])
+def test_help_begins_with_three_examples_that_can_be_parsed(name: str) -> None:
+    selected = COMMANDS[name].load() if name else command()
+    _, examples, *_ = str(selected.help).split("\n\n")
+    lines = re.findall(r"^  nomad-exporter (.*)", examples, re.MULTILINE)
+
+    assert len(lines) == 3
+    for line in lines:
+        first, *rest = line.split()
+        if first in COMMANDS:
+            COMMANDS[first].load().make_context(first, rest)
+        else:
+            command().make_context("nomad-exporter", [first, *rest])
 
 
 @pytest.mark.ci

@@ -41,6 +41,7 @@ from nomad_exporter.nomad.client.credentials import SharedCredentials, Warn
 from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
 from nomad_exporter.verdicts.reasons import Question
 
@@ -52,9 +53,9 @@ JUDGING_SHARE = 0.05
 
 _OBSTACLE_REMEDIES: Mapping[Obstacle, Remedy] = {
     Obstacle.PERMISSION: Remedy(
-        "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; "
-        "see docs/security.md. The exporter sends that token only to servers, so give the address of a server, or "
-        "add --nomad.discover."
+        "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
+        "The exporter sends that token only to servers, so give the address of a server, or add --nomad.discover. "
+        f"{RUN_INIT}"
     ),
     Obstacle.VERSION: Remedy("Upgrade the servers to Nomad 1.4 or later."),
 }
