@@ -1,5 +1,5 @@
 # A configuration for Alertmanager 0.22 and later, with which each receiver gets one notification for one fault.
-# Nobody is notified until you fill in the receivers. docs/notifications.md explains this file.
+# Nobody is notified until you fill in the receivers.
 #
 # If you already run Alertmanager, merge this file into your own:
 #

@@ -1,5 +1,5 @@
 # Alerting rules for the state of jobs, deployments and periodic runs.
-# To change an alert, see "Change the alerts" in docs/init.md.
+# To change an alert, use nomad-exporter init --alerts-file.
 #
 # The exporter decides what is wrong, and waits until normal work cannot explain it. So these alerts have `for: 0s`, and
 # a longer `for` adds to the exporter's wait. Their texts are the exporter's, too.

@@ -1,7 +1,7 @@
 # Rules for Nomad's own telemetry: jobs, tasks, evaluations and the machines of clients.
-# To change an alert, see "Change the alerts" in docs/init.md.
+# To change an alert, use nomad-exporter init --alerts-file.
 #
-# They need the scrape configuration of docs/prometheus.md, which adds the labels agent, nomad_cluster and nomad_region.
+# They need the scrape jobs that nomad-exporter init writes, which add the labels agent, nomad_cluster and nomad_region.
 # Prometheus stores Nomad's label job as exported_job. Alerts have nomad_job and nomad_namespace.
 #
 # Thresholds, beside the `for` of each alert:
@@ -21,7 +21,8 @@
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
   # The order matters: a rule reads what the rules above it have just recorded, and with `offset 1s` what they recorded
-  # at the evaluation before. That needs Prometheus' own rule engine: see README.md for the alerts that work on vmalert.
+  # at the evaluation before. That needs Prometheus' own rule engine: on vmalert, NomadAllocationsFailing,
+  # NomadAllocationsLost and NomadTaskRestarting may never fire, and NomadAllocationsPending can fire wrongly.
   - name: nomad-workloads
     rules:
       # The server whose job summary is current. A former leader serves its last one for a minute, but expects no

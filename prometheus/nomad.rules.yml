@@ -1,4 +1,4 @@
-# Recording and alerting rules for nomad-exporter. To change an alert, see "Change the alerts" in docs/init.md.
+# Recording and alerting rules for nomad-exporter. To change an alert, use nomad-exporter init --alerts-file.
 #
 # A critical alert should wake somebody, a warning can wait for working hours, and info notifies nobody.
 # alertmanager.yml, beside this file, routes them, and lets a cause inhibit its effects.

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os.path
 import re
 from itertools import pairwise
+from pathlib import Path
 
 from markdown_it import MarkdownIt
 from markdown_it.rules_core import StateCore
@@ -18,6 +18,8 @@ LINKS = {
 }
 """The links to other documents that lead to a page of the exporter."""
 
+_DOCS = Path(__file__).parent.parent.parent / "docs"
+_TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
 _COMMENT = re.compile(r"^<!--.*?-->\n+", re.MULTILINE | re.DOTALL)
 _CODE_OR_LINK = re.compile(r"^```.*?^```$|\[([^]]+)\]\(([^)\s]+)\)", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"<h([2-6])>(.*?)</h\1>")
@@ -35,7 +37,11 @@ def _resolve(found: re.Match[str]) -> str:
     if target in LINKS:
         return f"[{text}]({LINKS[target]})"
     document, _, _ = target.partition("#")
-    return f"{text} (`{os.path.normpath(f'docs/{document}')}`)"
+    if not document.endswith(".md"):
+        return text
+    # pip does not install the manual, so a path would lead nowhere.
+    title = _TITLE.findall((_DOCS / document).read_text())[0]
+    return f'{text} (see "{title}" in the manual)'
 
 
 def to_html(text: str) -> str:

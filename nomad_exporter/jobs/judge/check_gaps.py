@@ -22,7 +22,7 @@ class OmissionRow(NamedTuple):
 OMISSIONS: Mapping[Omission, OmissionRow] = {
     Omission.ACLS: OmissionRow(
         "Nomad's own service checks are not monitored, because that is off by default with ACLs.",
-        "To monitor Nomad's checks, set --poll.nomad-checks. Clients then receive the jobs token; see docs/checks.md.",
+        "To monitor Nomad's checks, set --poll.nomad-checks. Clients then receive the jobs token.",
     ),
     Omission.SWITCHED_OFF: OmissionRow(
         "Nomad's own service checks are not monitored, because they are switched off.",
@@ -30,7 +30,7 @@ OMISSIONS: Mapping[Omission, OmissionRow] = {
     ),
     Omission.NO_CONSUL: OmissionRow(
         "Service checks in Consul are not monitored.",
-        "To monitor Consul's checks, set --consul.address; see docs/checks.md.",
+        "To monitor Consul's checks, set --consul.address.",
     ),
     Omission.OTHER_CONSUL: OmissionRow(
         "Service checks in Consul are not monitored, because Consul lists no allocation of the region.",

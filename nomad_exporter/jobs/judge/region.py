@@ -68,7 +68,7 @@ SWITCHED_OFF = JobsGap(GapReason.NOT_MONITORED, "they are switched off", Remedy(
 NOT_SWITCHED_ON = JobsGap(
     GapReason.NOT_MONITORED,
     "they are read by default only if servers and clients are discovered",
-    Remedy("To monitor jobs, set --poll.jobs; see docs/jobs.md."),
+    Remedy("To monitor jobs, set --poll.jobs."),
 )
 
 _FIRST_READ = JobsGap(GapReason.UNREAD, "the first read has not ended", Remedy("Wait a few seconds."))

@@ -18,7 +18,7 @@ from nomad_exporter.nomad.failures import Failure
 
 _DENIAL_REMEDY = (
     "Check that the file of --nomad.jobs-token-file has a token that exists, has not expired, and has the capability "
-    "read-job; see docs/jobs.md. Until then, allocations, deployments, schedules and causes are not monitored."
+    "read-job. Until then, allocations, deployments, schedules and causes are not monitored."
 )
 
 MANY_RUNS = 200

@@ -39,6 +39,7 @@ from nomad_exporter.jobs.read.run_lists import RunLists, read_run_lists
 from nomad_exporter.jobs.read.session import JobSession, is_denied
 from nomad_exporter.jobs.read.topics import JobFacts, read_job_facts
 from nomad_exporter.nomad.failures import Failure, FailureReason
+from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.versions import major_and_minor
 
@@ -48,8 +49,8 @@ OLDEST_VERSION = (1, 4)
 """The oldest Nomad whose jobs are read."""
 
 _POLICY_REMEDY = (
-    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job; see "
-    "docs/security.md. Do not give these capabilities to the token that clients receive. "
+    "Set --nomad.jobs-token-file to a file with a valid token that has the capabilities list-jobs and read-job. "
+    f"Do not give these capabilities to the token that clients receive. {RUN_INIT} "
     "To monitor no jobs, set --no-poll.jobs."
 )
 
