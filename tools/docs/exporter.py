@@ -18,7 +18,8 @@ from nomad_exporter.metrics.families.transitions import TRANSITIONS
 from nomad_exporter.metrics.family import Family
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.nomad.failures import FAILURE_REASONS
+from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
+from nomad_exporter.nomad.mistakes import Mistake, MistakeRow
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES
@@ -88,12 +89,12 @@ def essential_metrics() -> str:
     return "".join(f"- `{family.name}`\n" for family in FAMILIES if family.is_essential)
 
 
-_NEVER_CONFIRMED = (Kind.TOKEN_EXCESS, Kind.JOB_DEPLOYING, *NOT_MONITORED)
+_NEVER_CONFIRMED = (Kind.TOKEN_EXCESS, Kind.JOB_DEPLOYING, Kind.AGENTS_LEFT_OUT, *NOT_MONITORED)
 
 
 def exported_kinds() -> list[Kind]:
-    """Return the kinds of problems that can have a series."""
-    return [kind for kind in Kind if kind not in _NEVER_CONFIRMED]
+    """Return the kinds of problems that can have a series. Leave out a kind that has the label of another."""
+    return [kind for kind in Kind if kind not in _NEVER_CONFIRMED and kind.label == kind.name.lower()]
 
 
 def problem_kinds() -> str:
@@ -136,6 +137,26 @@ def _own_metrics() -> Iterator[Row]:
 
 
 # Reasons
+
+
+_WRONG_ADDRESSES = (
+    MistakeRow("cannot resolve host name", "The host name is wrong.", FAILURE_REASONS[FailureReason.DNS].remedy),
+    MistakeRow(
+        "connection refused",
+        "The host or the port is wrong, or the agent does not run.",
+        FAILURE_REASONS[FailureReason.REFUSED].remedy,
+    ),
+)
+"""The mistakes that have a reason to themselves, and so need no entry in ``Mistake``."""
+
+
+def mistakes() -> str:
+    """Return the table of the mistakes in a first connection, each with the first sentence of its remedy."""
+    rows = []
+    for row in (*_WRONG_ADDRESSES, *(mistake.value for mistake in Mistake)):
+        first_sentence = split_sentences(row.remedy).splitlines()[0]
+        rows.append((f"`{row.message}`", mark_code(row.meaning), mark_code(first_sentence)))
+    return format_table(("The message contains", "Likely mistake", "What to do"), rows)
 
 
 def failure_reasons() -> str:

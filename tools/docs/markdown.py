@@ -9,9 +9,10 @@ Row = Sequence[str]
 
 _CODE = re.compile(
     r"""
-      docs/\w+\.md                                  # a page
-    | (?<=\()https://[\w./-]+(?=\))                 # a URL in parentheses
+      (?<=\()https://[\w./-]+(?=\))                 # a URL in parentheses
     | https?://(?![\w[])                             # http:// as a scheme, without a host
+    | \bnomad-exporter\ init\ DIR\b | \bnomad\ tls\ cert\ create\ -cli\b  # a command in a sentence
+    | \bnomad-agent-ca\.pem\b                        # a file of Nomad
     | --[a-z][\w-]*(?:\.[a-z][\w-]*)*                # a flag
     | (?<![\w./])/(?:-/)?[a-z][\w-]*(?:/[\w-]+)*     # a path
     | \?[a-z]+\b                                     # a query parameter
@@ -30,22 +31,15 @@ _CODE = re.compile(
 )
 
 
-_LINKS = {
-    "docs/troubleshooting.md": "[Poll failures](#poll-failures)",
-    "docs/security.md": "[Security](security.md)",
-}
-"""The pages that the texts name, as links."""
-
-
 def mark_code(text: str) -> str:
-    """Return ``text`` with links to pages and code marks around flags, paths, commands and identifiers."""
+    """Return ``text`` with code marks around flags, paths, commands and identifiers."""
     return _CODE.sub(lambda found: _mark(found[0]), text)
 
 
 def _mark(word: str) -> str:
     if word.startswith("https://") and word != "https://":
         return f"<{word}>"
-    return _LINKS.get(word, f"`{word}`")
+    return f"`{word}`"
 
 
 def split_sentences(text: str) -> str:
