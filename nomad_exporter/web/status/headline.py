@@ -43,7 +43,10 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
     if not faults:
         return Headline(if_fine, remarks=remarks)
 
-    worst = [problem for problem in faults if problem.kind is faults[0].kind]
+    first = faults[0]
+    if first.severity is Severity.UNKNOWN and first.cause:
+        first = first.cause  # What keeps the exporter from seeing says more than what it cannot see.
+    worst = [problem for problem in faults if problem.kind is first.kind]
     causes = _causes_of(worst, problems)
     named = {problem.key for problem in (*worst, *causes)}
     # An effect counts with its cause.

@@ -134,6 +134,14 @@ def test_single_broken_job_has_the_cause_that_its_allocation_shows():
     assert overview_of(jobs=[read(crashed, given_up("z/z"))]).headline.cause == ""
 
 
+def test_headline_begins_with_what_keeps_the_exporter_from_seeing():
+    [silent] = problems_of(with_dead("c1"))
+    cause = replace(silent, kind=Kind.AGENT_UNKNOWN)
+    effect = replace(silent, kind=Kind.CLUSTER_UNKNOWN, name="", cause=cause)
+
+    assert str(headline([effect, cause], "", has_several_regions=False)) == "The state of c1 is unknown"
+
+
 def test_effects_of_a_named_problem_are_not_named_again():
     alone = overview_of(with_dead("s2", "s3"))
     with_effects = overview_of(with_dead("s2", "s3"), nodes={REGION: NodesGap()}, jobs=[gap(GapReason.OUTDATED)])
