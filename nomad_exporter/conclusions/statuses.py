@@ -1,6 +1,6 @@
 """Statuses: the one word for the state of a machine or a job, by which the status page lists and counts them.
 
-A machine is an agent, a node, or an agent together with its node. Each status with a bad tone has its problem in the
+A machine is an agent, a node, or an agent together with its node. Each status that is a fault has its problem in the
 list of problems.
 """
 
@@ -22,7 +22,7 @@ from nomad_exporter.verdicts.tone import Tone
 class Status(Enum):
     """A word and its tone. A status without a tone is neither good nor bad.
 
-    ``is_in_service`` is False if nobody expects the machine or the job to work.
+    ``is_in_service`` is False if nobody expects the machine or the job to work at present.
     """
 
     def __init__(self, text: str, tone: Tone | None, is_in_service: bool = True) -> None:
@@ -74,6 +74,7 @@ class JobStatus(Status):
     PERIODIC = "periodic", Tone.OK
     PARAMETERIZED = "parameterized", Tone.OK
     SUCCEEDED = "succeeded", Tone.OK
+    WITHOUT_RESULT = "without result", None, False
     ENDED = "ended", None, False
     DISABLED = "disabled", None, False
     DRAINED = "drained", None, False
@@ -138,7 +139,7 @@ BY_JOB_STATE: Mapping[JobState, JobStatus] = {
     JobState.AWAITING_PROMOTION: JobStatus.DEPLOYING,
     JobState.DEPLOYMENT_PAUSED: JobStatus.DEPLOYING,
     JobState.ROLLED_BACK: JobStatus.ROLLED_BACK,
-    JobState.SCHEDULED: JobStatus.PERIODIC,
+    JobState.SCHEDULED: JobStatus.WITHOUT_RESULT,
     JobState.PARAMETERIZED: JobStatus.PARAMETERIZED,
     JobState.SUCCEEDED: JobStatus.SUCCEEDED,
     JobState.ENDED: JobStatus.ENDED,
@@ -163,6 +164,9 @@ def _status_when_read(judged: JudgedJob) -> JobStatus:
     if not verdict.ok:
         return _BY_JOB_CONDITION[verdict.condition]
     status = BY_JOB_STATE[verdict.state]
-    if judged.job.kind is JobKind.PERIODIC and status not in (JobStatus.STOPPED, JobStatus.DISABLED):
+    runs = judged.job.runs
+    if runs is None or status.tone is None:
+        return status
+    if judged.job.kind is JobKind.PERIODIC:
         return JobStatus.PERIODIC
-    return status
+    return status if runs.last_success or runs.active else JobStatus.WITHOUT_RESULT

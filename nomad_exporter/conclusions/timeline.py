@@ -63,10 +63,10 @@ class Timeline:
         later_minutes = bytes([level]) * passed
         return (self.past[:-1] + shared_minute + later_minutes)[-MINUTES:]
 
-    def without_unknown(self) -> Timeline:
-        """Return the timeline without a tone in the minutes whose worst tone was unknown."""
-        tone = None if self.tone is Tone.UNKNOWN else self.tone
-        past = self.past.replace(bytes([LEVELS.index(Tone.UNKNOWN)]), bytes(1))
+    def with_tone_replaced(self, old: Tone, new: Tone | None) -> Timeline:
+        """Return the timeline with the tone ``new`` wherever it has the tone ``old``."""
+        tone = new if self.tone is old else self.tone
+        past = self.past.replace(bytes([LEVELS.index(old)]), bytes([LEVELS.index(new)]))
         return Timeline(self.state, tone, self.since, past)
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from enum import StrEnum
 
 
@@ -12,3 +13,8 @@ class Tone(StrEnum):
     WARN = "warn"
     UNKNOWN = "unknown"
     OK = "ok"
+
+
+def worst_tone(tones: Container[Tone | None]) -> Tone | None:
+    """Return the worst of these tones, or None if there is none."""
+    return next((tone for tone in Tone if tone in tones), None)

@@ -105,6 +105,19 @@ def require_clusters(site: Site, names: Iterable[str]) -> None:
             raise HTTPError(404, f"unknown cluster {name!r} (known: {list_known(known)})")
 
 
+def selected_clusters(site: Site, request: Request) -> frozenset[str]:
+    """Return the values of ``?cluster``. Raises HTTPError for an unknown cluster."""
+    names = request.query_params.get("cluster", ())
+    require_clusters(site, names)
+    return frozenset(names)
+
+
+def is_number_in(value: str, numbers: range) -> bool:
+    """Return whether the value of a parameter is one of these numbers."""
+    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
+    return value.isascii() and value.isdigit() and len(value) <= len(str(numbers.stop)) and int(value) in numbers
+
+
 def first_value(request: Request, name: str) -> str:
     """Return the first value of a parameter, or an empty text if the request has none."""
     return request.query_params.get(name, [""])[0]

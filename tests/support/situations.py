@@ -52,5 +52,4 @@ def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields
 
 
 def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:
-    situation = situation_of(fleet, **fields)
-    return build_overview(situation, find_problems(situation))
+    return build_overview(situation_of(fleet, **fields))

@@ -156,7 +156,7 @@ def test_refresh_keeps_what_the_reader_does_and_says_when_it_fails(demo: Demo, c
         assert page.locator("details").get_attribute("open") is not None
 
         page.route(url, lambda route: route.abort())
-        expect(page.get_by_role("alert")).to_contain_text("The exporter does not respond", timeout=PATIENCE * 1000)
+        expect(page.get_by_role("alert")).to_contain_text("could not be refreshed", timeout=PATIENCE * 1000)
         page.unroute(url)
         expect(page.get_by_role("alert")).to_have_count(0, timeout=PATIENCE * 1000)
 

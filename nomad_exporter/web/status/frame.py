@@ -10,6 +10,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.region_jobs import all_regions
 from nomad_exporter.server.http import HTTPError, Request, Response
 from nomad_exporter.web.route import Route
+from nomad_exporter.web.selection import is_number_in
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.links import Links
 from nomad_exporter.web.status.names import region_name
@@ -50,14 +51,12 @@ class Frame:
 
 def build_frame(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Frame:
     """Return the frame for a request. Raises HTTPError for an invalid ``?refresh``."""
-    links = Links(request, all_regions(site.store, site.discoveries), site.ui_urls)
+    links = Links(site, request, all_regions(site.store, site.discoveries))
     return Frame(routes, links, _refresh(request), now)
 
 
 def _refresh(request: Request) -> str:
     value = request.query_params.get("refresh", [DEFAULT_REFRESH])[0]
-    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
-    is_number = value.isascii() and value.isdigit() and len(value) <= 4
-    if value == "off" or (is_number and 1 <= int(value) <= 3600):
+    if value == "off" or is_number_in(value, range(1, 3601)):
         return value
     raise HTTPError(400, f"refresh must be off or 1 to 3600 seconds (got {value!r})")

@@ -50,11 +50,17 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
     causes = _causes_of(worst, problems)
     named = {problem.key for problem in (*worst, *causes)}
     # An effect counts with its cause.
-    others = sum(problem.cause is None and problem.key not in named for problem in faults)
+    others = [problem for problem in faults if problem.cause is None and problem.key not in named]
     if others:
-        remarks.insert(0, format_count(others, "more problem"))
+        remarks.insert(0, _count_others(others))
     cause = clause(causes) or _cause_within_job(worst)
     return Headline(title(worst, has_several_regions=has_several_regions), cause, remarks)
+
+
+def _count_others(problems: Sequence[Problem]) -> str:
+    count = format_count(len(problems), "more problem")
+    critical = sum(problem.severity is Severity.CRITICAL for problem in problems)
+    return f"{count} ({critical} critical)" if critical else count
 
 
 def _cause_within_job(problems: Sequence[Problem]) -> str:

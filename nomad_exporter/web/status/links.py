@@ -9,10 +9,13 @@ from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from nomad_exporter.conclusions.problems.problem import Problem
+from nomad_exporter.conclusions.silent_clients import node_id_of
 from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.sources import SELF
 from nomad_exporter.server.http import Request
+from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import Machine
 
 MAX_CLUSTER_LINKS = 20
@@ -31,10 +34,10 @@ class Link(NamedTuple):
 class Links:
     """Makes the URLs on the page that answers ``request``. They are relative, so they work behind any proxy."""
 
+    site: Site
     request: Request
     regions: Sequence[RegionKey]
     """All monitored regions."""
-    ui_urls: Mapping[RegionKey, str]
 
     @property
     def has_several_regions(self) -> bool:
@@ -72,9 +75,11 @@ class Links:
             return []
         return self.choices("cluster", {"": "all", **{name: name for name in islice(names, MAX_CLUSTER_LINKS)}})
 
-    def to_machine(self, region: RegionKey, name: str) -> str:
+    def to_machine(self, machine: Machine) -> str:
         """Return the URL of the page of a machine."""
-        return self.to("/", agent=name, **self._place(region))
+        if machine.node and not machine.agent:
+            return self._to_node(machine.region, machine.node.judged.node)
+        return self.to("/", agent=machine.name, **self._place(machine.region))
 
     def to_job(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the page of a job."""
@@ -84,8 +89,10 @@ class Links:
         """Return the URL of the machine or the job that a problem is about. Return an empty text if there is none."""
         if problem.about.job:
             return self.to_job(problem.region, problem.about.job.job.key)
+        if problem.about.node:
+            return self._to_node(problem.region, problem.about.node)
         if problem.name and not problem.about.job_key:
-            return self.to_machine(problem.region, problem.name)
+            return self.to("/", agent=problem.name, **self._place(problem.region))
         return ""
 
     def for_programs(self, path: str, machine: Machine | None = None) -> str:
@@ -117,9 +124,15 @@ class Links:
             return self._in_nomad(machine.region, f"clients/{_segment(answer.node_id)}")
         return ""
 
+    def _to_node(self, region: RegionKey, node: Node) -> str:
+        """Name the node by its ID if the agent of another machine has its name."""
+        entry = self.site.store.get(node.name, region.cluster)
+        is_name_taken = entry is not None and node_id_of(entry.snapshot) != node.id
+        return self.to("/", agent=node.id if is_name_taken else node.name, **self._place(region))
+
     def _in_nomad(self, region: RegionKey, path: str) -> str:
-        of_cluster = (url for key, url in self.ui_urls.items() if key.cluster == region.cluster)
-        base = self.ui_urls.get(region) or next(of_cluster, "")
+        of_cluster = (url for key, url in self.site.ui_urls.items() if key.cluster == region.cluster)
+        base = self.site.ui_urls.get(region) or next(of_cluster, "")
         if not base:
             return ""
         query = "" if region.name == UNKNOWN_REGION else f"?region={_segment(region.name)}"

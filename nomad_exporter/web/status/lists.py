@@ -10,12 +10,14 @@ from typing import Generic, TypeVar
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.situation import Situation, in_clusters, whole_situation
 from nomad_exporter.conclusions.statuses import JobStatus, MachineStatus, Status
+from nomad_exporter.discovery.gaps import find_undiscovered
 from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import HTTPError, Request, Response
+from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.route import Route
-from nomad_exporter.web.selection import enum_parameter, first_value, require_clusters
+from nomad_exporter.web.selection import enum_parameter, first_value, is_number_in, selected_clusters
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.frame import Frame, build_frame
 from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
@@ -54,7 +56,7 @@ class RowList(Generic[Row]):
 def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
     """Return the jobs that ``?q``, ``?cluster`` and ``?state`` select. Raises HTTPError for an invalid parameter."""
     frame = build_frame(routes, site, request, now)
-    regions = jobs_of_clusters(site, _clusters(site, request), now)
+    regions = jobs_of_clusters(site, selected_clusters(site, request), now)
     jobs = matching_jobs(find_jobs(regions), _words(request))
     listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
     filters = {"State": _status_choices(frame, jobs), "Cluster": frame.links.cluster_choices()}
@@ -114,6 +116,8 @@ def list_machines(situation: Situation, machines: Sequence[Machine], page: int) 
         for region, nodes in situation.nodes.items()
         if not isinstance(nodes, JudgedNodes)
     ]
+    undiscovered = [find_undiscovered(Question.READY, discovery) for discovery in situation.discoveries]
+    gaps += [f"{gap.message} {gap.remedy}" for gap in undiscovered if gap]
     return RowList([machine_row(machine, situation) for machine in shown], len(machines), page, gaps)
 
 
@@ -159,15 +163,9 @@ def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
 
 
 def _situation(site: Site, request: Request, now: Instant) -> Situation:
-    clusters = _clusters(site, request)
+    clusters = selected_clusters(site, request)
     situation = whole_situation(site, now)
     return in_clusters(situation, clusters) if clusters else situation
-
-
-def _clusters(site: Site, request: Request) -> Collection[str]:
-    clusters = request.query_params.get("cluster", [])
-    require_clusters(site, clusters)
-    return frozenset(clusters)
 
 
 def _words(request: Request) -> Sequence[str]:
@@ -186,7 +184,6 @@ def _with_status(members: Sequence[Member], statuses: type[Status], request: Req
 
 def _page(request: Request) -> int:
     value = first_value(request, "page") or "1"
-    # Check the length before the conversion, because ``int`` raises an error for thousands of digits.
-    if not (value.isascii() and value.isdigit() and len(value) <= 6):
+    if not is_number_in(value, range(1_000_000)):
         raise HTTPError(400, f"page must be a number below a million (got {value!r})")
     return int(value)

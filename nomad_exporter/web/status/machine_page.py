@@ -30,8 +30,9 @@ class MachinePage:
 
 
 def machines_named(machines: Sequence[Machine], name: str, clusters: Collection[str], region: str) -> list[Machine]:
-    """Return the machines that a link or a reader may mean. Another letter case counts only if the name is not found.
+    """Return the machines that a link or a reader may mean by a name or a node ID.
 
+    Another letter case counts only if the name itself is not found.
     ``region`` decides between machines with the same name.
     """
     candidates = [machine for machine in machines if not clusters or machine.region.cluster in clusters]
@@ -39,6 +40,7 @@ def machines_named(machines: Sequence[Machine], name: str, clusters: Collection[
     found = (
         [machine for machine in candidates if machine.name == name]
         or [machine for machine in candidates if name in machine.names]
+        or [machine for machine in candidates if machine.node and machine.node.judged.node.id == name]
         or [machine for machine in candidates if folded in map(fold, machine.names)]
     )
     found = [machine for machine in found if machine.region.name == region] or found

@@ -45,11 +45,11 @@ class Machine(NamedTuple):
 
     @property
     def roles(self) -> frozenset[Role]:
-        """The roles under which the machine is counted. An agent whose role is not known may be a server."""
-        if self.agent is None:
-            return _ONLY_CLIENT
-        roles = self.agent.snapshot.known_roles or _ONLY_SERVER
-        return roles | _ONLY_CLIENT if self.node else roles
+        """The roles under which the machine is counted. A machine without a known role may be a server."""
+        roles = self.agent.snapshot.known_roles if self.agent else frozenset()
+        if self.node:
+            return roles | _ONLY_CLIENT
+        return roles or _ONLY_SERVER
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.conclusions.situation import Situation, with_roles
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
@@ -49,7 +50,7 @@ class Overview:
     machine_rows: Sequence[MachineRow]
 
     @property
-    def only_agent(self) -> MachineRow | None:
+    def only_agent_row(self) -> MachineRow | None:
         """The row of the only agent on the page. None if the page shows no agent or several agents."""
         if len(self.agents) != 1:
             return None
@@ -58,23 +59,28 @@ class Overview:
 
 def build_overview(
     situation: Situation,
-    problems: Sequence[Problem],
     states: Collection[AgentState] = (),
     roles: frozenset[Role] = frozenset(),
     *,
     has_all_rows: bool = False,
 ) -> Overview:
-    """Build the page about a situation and its ``problems``.
+    """Build the page about a situation.
 
-    If ``states`` are given, only machines whose agents are in these states get a row. ``roles`` are those to which the
-    agents of the situation are limited. ``has_all_rows`` lists all machines, and more problems.
+    If ``roles`` are given, the other machines and the problems of their agents are left out. If ``states`` are given,
+    only machines whose agents are in these states get a row. ``has_all_rows`` lists all machines, and more problems.
     """
+    machines = find_machines(situation)
+    if roles:
+        # The machines come first, or the node of an agent that is left out would look like a machine of its own.
+        machines = [machine for machine in machines if _reported_roles(machine) & roles]
+        situation = with_roles(situation, roles)
+    selected = [machine for machine in machines if not states or (machine.agent and machine.agent.state in states)]
+    is_whole = not roles and situation.node_ids is None
+
+    problems = find_problems(situation)
     faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
     clusters = cluster_rows(situation)
     jobs = find_jobs(situation.jobs)
-    machines = [machine for machine in find_machines(situation) if not roles or machine.roles & roles]
-    selected = [machine for machine in machines if not states or (machine.agent and machine.agent.state in states)]
-    is_whole = not roles and situation.node_ids is None
     return Overview(
         tone=_tone(situation, problems),
         headline=headline(
@@ -92,6 +98,10 @@ def build_overview(
         machine_count=len(selected),
         machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
+
+
+def _reported_roles(machine: Machine) -> frozenset[Role]:
+    return machine.agent.snapshot.known_roles if machine.agent else machine.roles
 
 
 def _first(machines: Sequence[Machine]) -> list[Machine]:

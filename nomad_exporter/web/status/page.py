@@ -5,20 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.problems.find import find_problems
 from nomad_exporter.conclusions.situation import (
     Situation,
     in_clusters,
     situation_of_agents,
     whole_situation,
-    with_roles,
 )
 from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.server.http import Request, Response
 from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.web.route import Route
-from nomad_exporter.web.selection import enum_parameter, first_value, require_clusters, select_agents
+from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import machine_facts
 from nomad_exporter.web.status.frame import Frame, build_frame
@@ -41,8 +39,7 @@ def status(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     Raises HTTPError for an unknown cluster, and for an invalid value of a parameter.
     """
     frame = build_frame(routes, site, request, now)
-    clusters = frozenset(request.query_params.get("cluster", ()))
-    require_clusters(site, clusters)
+    clusters = selected_clusters(site, request)
     agents = request.query_params.get("agent", ())
     region = first_value(request, "region")
     selection = select_jobs(job=first_value(request, "job"), namespace=first_value(request, "namespace"), region=region)
@@ -62,34 +59,28 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
     states = enum_parameter(AgentState, "state", request.query_params)
     roles = enum_parameter(Role, "role", request.query_params)
     has_all_rows = "all" in request.query_params
-    situation = _selected_situation(site, request, clusters, roles, now)
-    overview = build_overview(situation, find_problems(situation), states, roles, has_all_rows=has_all_rows)
+    situation = _selected_situation(site, request, clusters, now)
+    overview = build_overview(situation, states, roles, has_all_rows=has_all_rows)
 
     named_agents = set()
     if request.query_params.get("agent"):
         named_agents = {evaluation.snapshot.agent.key for evaluation in situation.agents}
     names = Names(entry.snapshot for entry in site.store.entries())
     changes = recent_changes(site.recent_events(), named_agents, names, now)
-    facts = machine_facts(site, overview.only_agent.machine, now) if overview.only_agent else {}
+    facts = machine_facts(site, overview.only_agent_row.machine, now) if overview.only_agent_row else {}
 
     if not accepts_html(request):
         return render_text(overview, facts, changes, now, shared_names=names.shared)
     return frame.render("status.html", overview=overview, facts=facts, changes=changes)
 
 
-def _selected_situation(
-    site: Site, request: Request, clusters: Collection[str], roles: frozenset[Role], now: Instant
-) -> Situation:
-    """Return the situation of the agents that ``?agent`` names, or of all, in these clusters and with these roles."""
+def _selected_situation(site: Site, request: Request, clusters: Collection[str], now: Instant) -> Situation:
+    """Return the situation of the agents that ``?agent`` names, or of all, in these clusters."""
     if request.query_params.get("agent"):
         situation = situation_of_agents(site, select_agents(site, request, now), now)
     else:
         situation = whole_situation(site, now)
-    if clusters:
-        situation = in_clusters(situation, clusters)
-    if roles:
-        situation = with_roles(situation, roles)
-    return situation
+    return in_clusters(situation, clusters) if clusters else situation
 
 
 def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:

@@ -170,7 +170,7 @@ def _change_line(row: ChangeRow) -> str:
 def _fact_lines(overview: Overview, facts: Mapping[str, str]) -> list[str]:
     """Return the facts about the page's only agent, and the values that the HTML page shows in its row."""
     values = dict(facts)
-    row = overview.only_agent
+    row = overview.only_agent_row
     if row and row.quorum:
         values["Safe to stop"] = row.safe_to_stop_text if row.quorum.ok else f"no: {row.quorum.reason}"
     if row and row.last_failure:

@@ -13,7 +13,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.problems.kinds import Kind, Severity
 from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.verdicts.tone import Tone, worst_tone
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import duration_text
@@ -86,8 +86,7 @@ class Incident(NamedTuple):
     @property
     def tone(self) -> Tone | None:
         """The tone of the worst group."""
-        tones = {group.tone for group in (self.cause, *self.effects)}
-        return next((tone for tone in Tone if tone in tones), None)
+        return worst_tone([group.tone for group in (self.cause, *self.effects)])
 
 
 class ProblemList(NamedTuple):

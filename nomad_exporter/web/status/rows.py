@@ -12,7 +12,7 @@ from nomad_exporter.base.text import format_list
 from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.conclusions.situation import Situation
 from nomad_exporter.conclusions.statuses import MachineStatus
-from nomad_exporter.conclusions.timeline import Timeline
+from nomad_exporter.conclusions.timeline import UNSEEN, Timeline
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nodes.subject import NODES
@@ -175,18 +175,22 @@ def _describe_roles(machine: Machine, situation: Situation) -> str:
 
 
 def _timelines(machine: Machine, situation: Situation) -> list[Timeline]:
-    """Return the timelines of the agent and of the node, or only the node's if the agent's silence is no death."""
-    timelines = []
-    is_silence_harmless = machine.status is MachineStatus.UNREACHABLE or not machine.status.is_in_service
-    if machine.agent and not (machine.node and is_silence_harmless):
-        timelines.append(situation.timeline_of_agent(machine.agent))
-    if machine.node:
-        status = machine.node.status
-        timeline = situation.fleet_state.timeline_of(machine.node.region, NODES, machine.node.judged.node.id)
-        timeline = timeline.after(status.text, status.tone, situation.now)
-        # While the list of nodes was out of date, the agent's own answers still showed its state.
-        timelines.append(timeline.without_unknown() if timelines else timeline)
-    return timelines
+    """Return the timelines of the agent and of the node. The first is that of the machine's present status."""
+    of_agent = situation.timeline_of_agent(machine.agent) if machine.agent else None
+    if machine.node is None:
+        return [of_agent or UNSEEN]
+    status = machine.node.status
+    of_node = situation.fleet_state.timeline_of(machine.node.region, NODES, machine.node.judged.node.id)
+    of_node = of_node.after(status.text, status.tone, situation.now)
+    if of_agent is None or not machine.status.is_in_service:
+        return [of_node]
+
+    # While the list of nodes was out of date, the agent's own answers still showed its state.
+    of_node = of_node.with_tone_replaced(Tone.UNKNOWN, None)
+    if machine.status is MachineStatus.UNREACHABLE:
+        of_agent = of_agent.with_tone_replaced(Tone.BAD, Tone.WARN)  # The heartbeats prove that it has not died.
+    is_status_of_node = machine.status is status and status is not MachineStatus.READY
+    return [of_node, of_agent] if is_status_of_node else [of_agent, of_node]
 
 
 def _last_failure(snapshot: Snapshot, now: Instant) -> FailedPoll | None:

@@ -9,7 +9,7 @@ from itertools import groupby
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.timeline import LEVELS, Timeline
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.verdicts.tone import Tone, worst_tone
 from nomad_exporter.web.status.times import duration_text
 
 ToneLabels = tuple[str, ...]
@@ -69,13 +69,9 @@ def _describe(minutes: bytes, labels: ToneLabels) -> Hour:
     pairs = zip(tones[::2], tones[1::2], strict=True)
     return Hour(
         bars=tuple(_bars(tones)),
-        characters="".join(CHARACTERS[_worst(pair)] for pair in pairs),
+        characters="".join(CHARACTERS[worst_tone(pair)] for pair in pairs),
         summary=f"Last hour: {', '.join(parts) or 'nothing to show'}",
     )
-
-
-def _worst(tones: Sequence[Tone | None]) -> Tone | None:
-    return next((tone for tone in Tone if tone in tones), None)
 
 
 def _bars(tones: Sequence[Tone | None]) -> Iterator[Bar]:

@@ -152,8 +152,12 @@ def _explain_lack_of_numbers(tone: Tone | None, *, has_list: bool) -> str:
 
 
 def _find_note(problems: Sequence[Problem], situation: Situation) -> str:
-    of_regions = [problem for problem in problems if not problem.name]
-    if not of_regions:
+    uncounted = [problem for problem in problems if not problem.name or _is_about_missing_job(problem)]
+    if not uncounted:
         return ""
-    alike = [problem for problem in of_regions if problem.kind is of_regions[0].kind]
+    alike = [problem for problem in uncounted if problem.kind is uncounted[0].kind]
     return title(alike, has_several_regions=situation.has_several_regions)
+
+
+def _is_about_missing_job(problem: Problem) -> bool:
+    return problem.about.job_key is not None and problem.about.job is None

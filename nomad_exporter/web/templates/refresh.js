@@ -1,7 +1,7 @@
 // Refresh the page in place, so that it keeps a half-typed search and its unfolded parts, and outlives a restart of the
 // exporter. Without this script, the header Refresh reloads the page.
 const interval = 1000 * document.currentScript.dataset.seconds;
-const timeout = 30000;
+const timeout = 15000;
 
 async function fetchPage() {
   // fetch refuses a URL with a password, which location.href may have.
@@ -14,7 +14,15 @@ async function fetchPage() {
   return page;
 }
 
+// Leave out one refresh while the reader has selected text, such as a command. The page must not wait for ever.
+let hasWaited = false;
+
 function show(page) {
+  hasWaited = !hasWaited && !getSelection().isCollapsed;
+  if (hasWaited) {
+    return;
+  }
+  const focusedLink = document.querySelector("main a:focus")?.href;
   for (const old of document.querySelectorAll("details[data-chosen]")) {
     const details = page.getElementById(old.id);
     if (details) {
@@ -25,10 +33,11 @@ function show(page) {
   document.title = page.title;
   document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
   document.querySelector("main").replaceWith(page.querySelector("main"));
+  [...document.querySelectorAll("main a")].find((link) => link.href === focusedLink)?.focus({preventScroll: true});
 }
 
 function showAsStale() {
-  document.title = "? The exporter does not respond";
+  document.title = "? Not up to date";
   document.querySelector("link[rel=icon]").href = "data:,";
   document.getElementById("stale").hidden = false;
 }

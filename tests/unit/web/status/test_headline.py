@@ -123,7 +123,7 @@ def test_worst_problem_comes_first_whatever_it_is_about():
     jobs = [read(given_up())]
 
     assert overview_of(with_dead("s3"), jobs=jobs).headline.main == "Job shop/payments is down"
-    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.main == "Cluster default/global has no quorum"
+    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.remarks == ["1 more problem (1 critical)"]
 
 
 def test_single_broken_job_has_the_cause_that_its_allocation_shows():
@@ -158,7 +158,7 @@ def test_cause_of_a_client_is_only_its_own_node():
     effect = replace(client_problem, cause=first)
 
     assert str(headline([effect, first, second], "", has_several_regions=False)) == (
-        "Client c1 does not respond: client c1 is lost; 1 more problem"
+        "Client c1 does not respond: client c1 is lost; 1 more problem (1 critical)"
     )
 
 
@@ -175,7 +175,7 @@ def test_several_clusters_without_problems_are_counted():
     situation = situation_of()
     [state] = situation.clusters
 
-    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")]), []).headline.main == (
+    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")])).headline.main == (
         "Both clusters work"
     )
 

@@ -9,7 +9,7 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.jobs.judge.region import GapReason
-from nomad_exporter.jobs.read.model import Capability, Group, PlacementReason, Schedule
+from nomad_exporter.jobs.read.model import Capability, Group, JobKind, PlacementReason, Schedule
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo
@@ -63,6 +63,14 @@ def test_periodic_job_has_its_schedule_and_its_runs():
     assert "Schedule 0 3 * * * (UTC) Launch due 2026-11-25 03:00 UTC" in text
     assert "Last successful run 2026-11-24 06:00 UTC" in text
     assert "Deployment" not in text
+
+
+@pytest.mark.parametrize("kind", [JobKind.PERIODIC, JobKind.PARAMETERIZED])
+def test_job_with_runs_is_green_only_if_a_run_is_known(kind):
+    jobs = [periodic("shop/known", last_success=NOW.wall), periodic("shop/new")]
+    site = site_with(read(*(structs.replace(job, kind=kind) for job in jobs)))
+
+    assert [row[1] for row in rows_of(html_of(site), "Jobs")] == [f"✔ {kind}", "– without result"]
 
 
 def test_page_says_what_is_not_detected_in_the_region():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -11,6 +12,8 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.status.machines import find_machines
+from nomad_sim.options import Options
+from tests.simulation.incidents.demo import SimulatedDemo
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
 from tests.support.fleets import client, cluster
@@ -93,6 +96,40 @@ def test_listed_agent_that_has_never_answered_is_joined_with_the_node_of_its_nam
     site.store.replace([entry.snapshot.agent for store in (site.store, fleet("c2")) for entry in store.entries()])
 
     assert statuses(html_of(site)) == {"c2": "lost", "a1": "ready"}
+    assert " 1 of 1 ready" in tiles_of(html_of(site))[0]
+    assert statuses(html_of(site, "/?role=client")) == {"a1": "ready"}
+
+
+def test_node_with_the_name_of_another_agent_has_a_page_of_its_own():
+    site = site_with_nodes(down("a1"))
+
+    links = set(re.findall(r'href="\./(\?agent=[^"]*)"', html_of(site)))
+
+    titles = {re.search("<title>(.*?)</title>", html_of(site, f"/{link}"))[1] for link in links}
+    assert titles == {"✖ a1: lost", "✔ a1: ready"}
+
+
+@pytest.mark.no_cover
+def test_strip_has_the_faults_of_the_node_and_their_duration(tmp_path):
+    demo = SimulatedDemo(Options(interval=15), tmp_path)
+    demo.pass_time(240)
+    demo.do("c1", "stop-docker")
+    demo.pass_time(170)
+    _, text = demo.get("/")
+    demo.stop()
+
+    assert re.search(r"\[ +\.+!+\] c1 unhealthy driver for 2m\n", text), text
+
+
+def test_list_says_that_discovery_has_found_nothing():
+    assert "card problem" not in page_of(Watcher().run(), "/machines")
+    assert '<p class="card problem unknown">' in page_of(Watcher(), "/machines")
+
+
+def test_tile_names_a_critical_job_that_is_missing():
+    *_, tile = overview_of(jobs=[read(service(), critical=("shop/missing",))]).tiles
+
+    assert tile.note == "The critical job shop/missing does not run"
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,7 @@ import pytest
 
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.situation import in_clusters, whole_situation, with_roles
+from nomad_exporter.conclusions.situation import in_clusters, whole_situation
 from nomad_exporter.conclusions.statuses import MachineStatus
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
@@ -37,11 +36,8 @@ def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = F
     situation = whole_situation(site_of(store), NOW + after)
     if "clusters" in filters:
         situation = in_clusters(situation, filters["clusters"])
-    if "roles" in filters:
-        situation = with_roles(situation, filters["roles"])
     return build_overview(
         situation,
-        find_problems(situation),
         filters.get("states", ()),
         filters.get("roles", frozenset()),
         has_all_rows=has_all_rows,
@@ -50,7 +46,7 @@ def overview_of(store: Store[Any], after: float = 0.0, *, has_all_rows: bool = F
 
 def row(*readings: Reading[Any], after: float = 0.0) -> MachineRow:
     """Return the line of the only agent, ``after`` seconds after the ``readings``."""
-    line = overview_of(store_of(*readings), after=after).only_agent
+    line = overview_of(store_of(*readings), after=after).only_agent_row
     assert line
     return line
 
