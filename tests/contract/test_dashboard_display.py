@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from tests.support.dashboards import FILES, load, panels
+from tests.support.dashboards import FILES, load, panels, steps
 from tools.dashboards.states import Color
 
 BOARDS = {board["uid"]: board for board in map(load, FILES)}
@@ -13,6 +13,8 @@ PANELS = [panel for board in BOARDS.values() for panel in panels(board)]
 
 LAPTOP_PIXELS = 1300
 """The room in a panel of full width on a screen of 1366 pixels."""
+
+FOR_MISSING_DATA = re.compile(r'# ("Unknown" if|A table without rows)')
 
 
 def each(kind):
@@ -30,6 +32,7 @@ def overrides(panel):
     return {
         override["matcher"]["options"]: {option["id"]: option["value"] for option in override["properties"]}
         for override in panel["fieldConfig"]["overrides"]
+        if override["matcher"]["id"] != "byValue"
     }
 
 
@@ -63,6 +66,16 @@ def test_title_fits_its_tile(panel):
     assert 7 * len(panel["title"]) + 50 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
 
 
+@each("stat")
+def test_every_word_fits_its_tile(panel):
+    states = [shown for mapping in defaults(panel)["mappings"][:-1] for shown in mapping["options"].values()]
+    longest = max(len(text) for text in (defaults(panel)["noValue"], *(state["text"] for state in states)))
+    # The widest of these words, "Unknown", has 0.65 of the font's size for each letter. Longer ones have up to 0.53.
+    letter_width = (0.65 if longest < 9 else 0.55) * panel["options"]["text"]["valueSize"]
+
+    assert letter_width * longest + 20 <= LAPTOP_PIXELS * panel["gridPos"]["w"] / 24
+
+
 @each("table")
 def test_empty_cell_has_no_sentence_and_no_color(panel):
     assert overrides(panel)[".*"]["noValue"] == "–"
@@ -74,7 +87,8 @@ def test_empty_cell_has_no_sentence_and_no_color(panel):
 
 @each("table")
 def test_names_are_plain_text(panel):
-    labels = [title for name, title in column_titles(panel).items() if not name.startswith("Value")]
+    values = {step["alias"] for step in steps(panel, "calculateField")}
+    labels = [title for title in column_titles(panel).values() if title not in values]
 
     assert defaults(panel)["unit"] == "string"
     assert defaults(panel)["custom"]["cellOptions"] == {"type": "auto"}
@@ -142,4 +156,6 @@ def test_every_variable_is_used_and_has_a_short_pattern_for_all(uid):
 @pytest.mark.parametrize("role", ["server", "client"])
 def test_every_query_about_agents_checks_their_role(role):
     for panel in panels(BOARDS[f"nomad-{role}"]):
-        assert all(f'role=~".*{role}.*"' in target["expr"] for target in panel["targets"]), panel["title"]
+        # The queries for missing data return no agents, and only keep a panel from being green.
+        about_agents = [target["expr"] for target in panel["targets"] if not FOR_MISSING_DATA.match(target["expr"])]
+        assert all(f'role=~".*{role}.*"' in expr for expr in about_agents), panel["title"]

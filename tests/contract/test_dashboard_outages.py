@@ -3,11 +3,12 @@
 import pytest
 
 from tests.support import telemetry
-from tests.support.dashboards import assert_results, queries
-from tools.dashboards.fleet import OVERALL_STATES
+from tests.support.dashboards import GAP, assert_results, readings
 from tools.dashboards.minimal import NOTE
+from tools.dashboards.node import MACHINE_STATES
+from tools.dashboards.shared.clusters import BY_URGENCY
 
-QUERIES = {query.title.removeprefix("Nomad / "): query for query in queries()}
+QUERIES = {query.title.removeprefix("Nomad / "): query for query in readings()}
 
 EAST = 'nomad_cluster="prod", nomad_region="east"'
 WEST = 'nomad_cluster="prod", nomad_region="west"'
@@ -17,12 +18,12 @@ C1 = 'nomad_cluster="prod", agent="c1"'
 HEALTHY = {
     f'nomad_cluster_state{{{EAST}, state="ok"}}': 1,
     f"nomad_cluster_nodes{{{EAST}}}": 1,
-    f"nomad_cluster_jobs{{{EAST}}}": 1,
+    f'nomad_cluster_jobs{{{EAST}, condition="unknown"}}': 0,
     f'nomad_job_state{{{EAST}, nomad_job="api", condition="ok"}}': 1,
 }
 
-OVERALL = "Fleet / Clusters, the worst first / A"
-PARTLY_UNKNOWN = {"{}": -1}
+CLUSTERS = "Fleet / Clusters, the worst first"
+UNKNOWN = {"{}": GAP}
 
 
 @pytest.fixture
@@ -34,11 +35,11 @@ def expect(tmp_path):
 
 
 def summary(text):
-    return {f'{{summary="{text}"}}': -1}
+    return {f'{{summary="{text}"}}': 1}
 
 
-def overall(text):
-    return {f"{{{EAST}}}": list(OVERALL_STATES).index(text)}
+def control_plane(state):
+    return {f"{CLUSTERS} / Control plane": {f"{{{EAST}}}": list(BY_URGENCY).index(state)}}
 
 
 def agent(name, ready, role="client", instance="a"):
@@ -52,20 +53,18 @@ def agent(name, ready, role="client", instance="a"):
 
 
 def test_without_any_series_every_panel_says_no_data(expect):
-    tables = [title for title, query in QUERIES.items() if query.columns and title.endswith("/ A")]
-    results = {title: summary("No data") if title in tables else {} for title in QUERIES}
-    results["Cluster / Members as each server sees them / A"] = {}
-    results["Cluster / Leader / A"] = {'{agent="No data"}': -1}
-    results["Exporter / Version / A"] = {'{version="No data"}': -1}
+    results = {title: summary("No data") if title.endswith("/ Summary") else {} for title in QUERIES}
+    results["Cluster / Leader"] = {'{agent="No data"}': -1}
+    results["Exporter / Version"] = {'{version="No data"}': -1}
 
     expect({}, results)
 
 
 def test_healthy_cluster_is_said_to_be_healthy(expect):
     results = {
-        OVERALL: overall("OK"),
-        "Fleet / Jobs down / A": {"{}": 0},
-        "Cluster / Agents that are not ready / A": summary("All monitored agents are ready"),
+        **control_plane("ok"),
+        "Fleet / Jobs down": {"{}": 0},
+        "Cluster / Agents that are not ready / Summary": summary("All monitored agents are ready"),
         "Client / Clients that were not ready / A": {},
         "Client / Clients that were not ready / B": {"{}": 1},
     }
@@ -88,64 +87,73 @@ def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
     scraped = {"nomad_exporter_build_info": 1}
     recorded = {f"nomad:region_agents:count{{{EAST}}}": 3}
 
-    expect(scraped, {"Fleet / Firing alerts / A": summary("No data"), "Fleet / Critical alerts / A": {}})
-    expect(scraped | recorded, {"Fleet / Firing alerts / A": summary("No alert is firing")})
+    expect(scraped, {"Fleet / Firing alerts / Summary": summary("No data"), "Fleet / Critical alerts": {}})
+    expect(scraped | recorded, {"Fleet / Firing alerts / Summary": summary("No alert is firing")})
 
 
 @pytest.mark.parametrize(
-    ("fault", "shown"),
+    ("fault", "column"),
     [
         (f'nomad_job_state{{{WEB}, condition="down"}}', "Jobs down"),
         (f'nomad_job_state{{{WEB}, condition="starting"}}', "Jobs down"),
-        (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Warning"),
-        (f'nomad_job_state{{{WEB}, condition="unknown"}}', "Partly unknown"),
-        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Warning"),
-        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="critical"}}', "Critical"),
-        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="my-own"}}', "Warning"),
+        (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Jobs impaired"),
+        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Nodes down"),
+        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="critical"}}', "Alerts"),
+        (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="my-own"}}', "Alerts"),
     ],
 )
-def test_fleet_is_not_green_during_a_fault(expect, fault, shown):
-    expect(HEALTHY | {fault: 1}, {OVERALL: overall(shown)})
+def test_row_of_a_cluster_counts_its_fault(expect, fault, column):
+    expect(HEALTHY | {fault: 1}, {f"{CLUSTERS} / {column}": {f"{{{EAST}}}": 1}})
+
+
+def test_row_of_a_cluster_has_no_zero_without_a_measurement(expect):
+    unread = {f'nomad_cluster_jobs{{{EAST}, condition="unknown"}}': 1}
+
+    expect(HEALTHY | unread, {f"{CLUSTERS} / Jobs down": {}, f"{CLUSTERS} / Alerts": {}})
 
 
 def test_region_without_data_spoils_a_zero_but_hides_no_problem(expect):
     series = HEALTHY | {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_job_state{{{WEB}, condition="faulty"}}': 1}
 
-    expect(series, {"Fleet / Jobs down / A": PARTLY_UNKNOWN, "Fleet / Jobs impaired / A": {"{}": 1}})
+    expect(series, {"Fleet / Jobs down": UNKNOWN, "Fleet / Jobs impaired": {"{}": 1}})
 
 
 def test_cluster_whose_exporter_is_gone_stays_in_the_fleet(expect):
     series = {f"nomad_cluster_quorum_size{{{EAST}}}": 2, 'nomad_agent_ready{nomad_cluster="other"}': "1x30"}
 
-    expect(HEALTHY | series, {OVERALL: overall("Unknown"), "Fleet / Agents not ready / A": PARTLY_UNKNOWN}, minute=30)
+    expect(HEALTHY | series, {**control_plane("unknown"), "Fleet / Agents not ready": UNKNOWN}, minute=30)
 
 
 def test_missing_leader_is_named_and_not_replaced_by_that_of_another_cluster(expect):
     east = HEALTHY | {f"nomad_cluster_has_leader{{{EAST}}}": 0}
     west = {f"nomad_cluster_state{{{WEST}}}": 1, f'nomad_cluster_leader_info{{{WEST}, agent="s1"}}': 1}
-    both = {f'{{{EAST}, agent="prod / east / No leader"}}': 0, f'{{{WEST}, agent="prod / west / s1"}}': 1}
 
-    expect(east, {"Cluster / Leader / A": {f'{{{EAST}, agent="No leader"}}': 0}})
-    expect(east | west, {"Cluster / Leader / A": both})
+    expect(east, {"Cluster / Leader": {f'{{{EAST}, agent="No leader"}}': 0}})
+    expect(east | west, {"Cluster / Leader": {'{agent="Several clusters"}': 2}})
 
 
 def test_client_is_not_shown_as_a_server_that_is_safe_to_stop(expect):
-    expect(agent("c1", 0), {"Server / Servers / A": summary("No data"), "Server / Servers / D": {}})
-    expect(agent("c1", 1, "server"), {"Server / Servers / D": {f"{{{C1}}}": 0}, "Client / Ready / A": {}})
+    expect(agent("c1", 0), {"Server / Servers / Summary": summary("No data"), "Server / Servers / Safe to stop": {}})
+    expect(agent("c1", 1, "server"), {"Server / Servers / Safe to stop": {f"{{{C1}}}": 0}, "Client / Ready": {}})
 
 
 @pytest.mark.parametrize(("role", "dashboard"), [("server", "server"), ("client", "client"), ("", "exporter")])
 def test_agent_links_to_the_dashboard_of_its_role(expect, role, dashboard):
-    expect(agent("c1", 0, role), {"Cluster / Agents that are not ready / A": {f'{{{C1}, dashboard="{dashboard}"}}': 3}})
+    results = {
+        "Cluster / Agents that are not ready / State": {f"{{{C1}}}": 3},
+        "Cluster / Agents that are not ready / D": {f'{{{C1}, dashboard="{dashboard}"}}': 1},
+    }
+
+    expect(agent("c1", 0, role), results)
 
 
 def test_agent_without_a_role_may_be_a_dead_client(expect):
-    expect(agent("c1", 1) | agent("c2", 0, role=""), {"Client / Not ready / A": PARTLY_UNKNOWN})
+    expect(agent("c1", 1) | agent("c2", 0, role=""), {"Client / Not ready": UNKNOWN})
 
 
 def test_dead_client_is_named_with_the_time_at_which_it_was_last_ready(expect):
     results = {
-        "Client / Clients, the worst first / C": {f"{{{C1}}}": 120_000},
+        "Client / Clients, the worst first / Since": {f"{{{C1}}}": 120_000},
         "Client / Clients that were not ready / A": {f"{{{C1}}}": 3},
     }
 
@@ -159,9 +167,7 @@ def test_exporter_on_a_healthy_node_does_not_hide_a_dead_client(expect):
         for (instance, state), count in counts.items()
     }
 
-    expect(
-        series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready / A": {f"{{{EAST}}}": 1}}
-    )
+    expect(series | agent("c1", 0) | agent("c2", 1, instance="b"), {"Cluster / Clients not ready": {f"{{{EAST}}}": 1}})
 
 
 def minimal_client(name):
@@ -176,19 +182,22 @@ def test_number_about_some_clients_does_not_stand_for_those_with_minimal_metrics
         f"nomad_agent_up{{{labels}}}": 1,
         f"nomad_agent_client_known_servers{{{labels}}}": 3,
     }
-    known_servers = "Client / Fewest known servers / A"
-    changes = "Cluster / Newest changes / A"
+    known_servers = "Client / Fewest known servers"
+    changes = "Cluster / Newest changes / Summary"
     no_change = summary("The exporter has seen no change since it started")
 
     expect(with_both_roles, {known_servers: {"{}": 3}, changes: no_change, "Exporter / Polls / B": {}})
-    expect({**with_both_roles, **minimal_client("c1")}, {known_servers: {"{}": -1}, changes: summary("Partly unknown")})
+    expect(
+        {**with_both_roles, **minimal_client("c1")},
+        {known_servers: {"{}": -1}, changes: summary("None found, but data is missing")},
+    )
 
 
 def test_client_with_minimal_metrics_is_counted_and_noted(expect):
     results = {
-        "Client / Ready / A": {"{}": 1},
-        "Exporter / Agents with errors / A": {"{}": 0},
-        "Exporter / Failing polls / A": summary("No poll is failing"),
+        "Client / Ready": {"{}": 1},
+        "Exporter / Agents with errors": {"{}": 0},
+        "Exporter / Failing polls / Summary": summary("No poll is failing"),
         **{title: {"{}": 1} for title, query in QUERIES.items() if query.names == NOTE},
     }
 
@@ -196,7 +205,28 @@ def test_client_with_minimal_metrics_is_counted_and_noted(expect):
 
 
 def test_tasks_of_a_real_client_have_a_value_in_every_column(tmp_path):
-    first, *others = (QUERIES[f"Node / Tasks, the largest first / {letter}"].rows for letter in "ABCD")
+    first, *others = (
+        QUERIES[f"Node / Tasks, the largest first / {column}"].expr for column in ("Memory", "Memory %", "CPU")
+    )
     results = {f"count({other}) / count({first})": {"{}": 1} for other in others}
 
     assert_results(telemetry.scraped("workloads/client", "c1"), results, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("is_live", "conditions", "state"),
+    [
+        (0, ["lost"], "lost"),
+        (1, ["disconnected"], "disconnected"),
+        (0, [], "not_live"),
+        (0, ["drained"], "unknown"),
+        (1, ["ready"], "unknown"),
+        (1, ["lost", "ready"], "unknown"),
+    ],
+)
+def test_machine_without_telemetry_says_why(expect, is_live, conditions, state):
+    nodes = {f'nomad_node_condition{{{C1}, condition="{name}", instance="{name}"}}': 1 for name in conditions}
+    number = list(MACHINE_STATES).index(state)
+    results = {"Node / Worst machine": {"{}": number}, "Node / Nodes, the worst first / Machine": {f"{{{C1}}}": number}}
+
+    expect(agent("c1", is_live) | nodes, results)

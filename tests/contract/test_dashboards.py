@@ -14,17 +14,20 @@ import pytest
 from grafana_foundation_sdk.models import units
 
 from tests.support import telemetry
-from tests.support.dashboards import FILES, Json, assert_results, load, panels, queries
+from tests.support.dashboards import FILES, GAP, Json, assert_results, load, panels, queries, readings
 from tests.support.grafana_schema import Dashboard
 from tests.support.real_tools import require_tool
 from tools.dashboards.board import render
-from tools.dashboards.fleet import BY_URGENCY
 from tools.dashboards.generate import files
 from tools.dashboards.queries import select
+from tools.dashboards.shared.clusters import BY_URGENCY
 from tools.dashboards.states import NODE_CONDITIONS
 
 MAX_CONFIG_MAP = 256 * 1024
 """kubectl apply keeps a copy of an object in an annotation, which has this limit."""
+
+MAX_QUERY_LENGTH = 900
+"""A user must be able to read and adapt each query. About half of its characters are the matchers of the variables."""
 
 UNITS = {value for name, value in vars(units).items() if name[0].isupper()} | {"locale"}
 
@@ -47,6 +50,19 @@ def test_file_is_valid_and_fits_a_config_map(file: Path) -> None:
     msgspec.json.decode(file.read_bytes(), type=Dashboard)
 
     assert len(json.dumps(file.read_text())) < MAX_CONFIG_MAP
+
+
+def test_queries_are_short_and_have_a_line_for_each_selector() -> None:
+    too_long = [str(query) for query in queries() if len(query.expr) > MAX_QUERY_LENGTH]
+    crowded = [line for query in queries() for line in query.expr.splitlines() if line.count("{") > 1]
+
+    assert too_long == []
+    assert crowded == []
+
+
+@each_board
+def test_descriptions_name_no_file_of_a_checkout(board: Json) -> None:
+    assert [panel["title"] for panel in panels(board) if ".md" in panel["description"]] == []
 
 
 def test_unknown_option_is_refused(tmp_path: Path) -> None:
@@ -160,7 +176,7 @@ def test_every_selector_has_the_selected_target() -> None:
         f"{query}: {found[0]}"
         for query in queries()
         for found in METRIC.finditer(query.expr)
-        if not query.expr.startswith('{job=~"$job", instance=~"$instance"', found.end())
+        if not re.match(r'\{[^}]*\bjob=~"\$job", instance=~"\$instance"', query.expr[found.end() :])
     ]
 
     assert without == []
@@ -183,10 +199,10 @@ def test_board_is_not_editable(board: Json) -> None:
 # Results of queries, by promtool.
 
 
-def expect(title: str, series: Mapping[str, int], results: Mapping[str, int], folder: Path) -> None:
+def expect(title: str, series: Mapping[str, int], results: Mapping[str, float], folder: Path) -> None:
     """Assert that a query has these results, by their labels, if these series have these values."""
-    [query] = [query for query in queries() if query.title == title]
-    assert_results(series, {query.rows: results}, folder)
+    [query] = [query for query in readings() if query.title == title]
+    assert_results(series, {query.expr: results}, folder)
 
 
 @pytest.mark.parametrize(
@@ -198,7 +214,7 @@ def test_state_is_that_of_the_exporter_that_knows_most(states: tuple[str, str], 
     series = {f'nomad_cluster_state{{{labels}, instance="{n}", state="{state}"}}': 1 for n, state in enumerate(states)}
     number = [state.text for state in BY_URGENCY.values()].index(result)
 
-    expect("Nomad / Fleet / Clusters, the worst first / B", series, {f"{{{labels}}}": number}, tmp_path)
+    expect("Nomad / Fleet / Clusters, the worst first / Control plane", series, {f"{{{labels}}}": number}, tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -217,7 +233,7 @@ def test_nodes_without_placements_are_listed(conditions, shown, tmp_path):
     }
     results = {f"{{{node}}}": list(NODE_CONDITIONS).index(shown)} if shown else {}
 
-    expect("Nomad / Cluster / Nodes out of service / A", series, results, tmp_path)
+    expect("Nomad / Cluster / Nodes out of service / Condition", series, results, tmp_path)
 
 
 @pytest.mark.parametrize(("condition", "number"), [("lost", 1), ("disconnected", 1), ("replaced", 0), ("drained", 0)])
@@ -228,7 +244,7 @@ def test_fleet_counts_only_the_nodes_that_are_missed(condition, number, tmp_path
         f'nomad_cluster_nodes{{{region}, status="down", eligible="true"}}': 1,
     }
 
-    expect("Nomad / Fleet / Clusters, the worst first / F", series, {f"{{{region}}}": number}, tmp_path)
+    expect("Nomad / Fleet / Clusters, the worst first / Nodes down", series, {f"{{{region}}}": number}, tmp_path)
 
 
 def test_queries_use_only_what_nomad_exports():
@@ -250,11 +266,11 @@ def test_old_series_of_real_agents_do_not_count(title, number, tmp_path):
     series = {key: value for agent, name in agents.items() for key, value in telemetry.scraped(name, agent).items()}
     old = {key: 9 for key in series if re.search('summary.*"s1"|allocations_running.*initializing', key)}
 
-    expect(f"Nomad / {title} / A", series | old, {"{}": number}, tmp_path)
+    expect(f"Nomad / {title}", series | old, {"{}": number}, tmp_path)
 
 
 def test_cluster_without_a_summary_does_not_look_healthy(tmp_path):
     series = {'nomad_cluster_state{nomad_cluster="prod"}': 1, **telemetry.scraped("workloads/follower", "s2")}
 
-    expect("Nomad / Jobs / Failing jobs / A", series, {}, tmp_path)
-    expect("Nomad / Jobs / Without telemetry / A", series, {"{}": 1}, tmp_path)
+    expect("Nomad / Jobs / Failing jobs", series, {"{}": GAP}, tmp_path)
+    expect("Nomad / Jobs / Without telemetry", series, {"{}": 1}, tmp_path)

@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.jobs.judge.states import Condition
-from tests.support.dashboards import assert_results, queries
-from tools.dashboards.shared.jobs import CONDITIONS, NOT_MONITORED, RANKS
+from tests.support.dashboards import GAP, assert_results, readings
+from tools.dashboards.job_state import COVERAGE_STATES
+from tools.dashboards.shared.jobs import CONDITIONS, PROBLEMS, RANKS, UNKNOWN_JOBS
 
-Series = Mapping[str, int]
+Series = Mapping[str, float]
 """Values by the name and the labels of their series."""
 
 Expect = Callable[[Series, Mapping[str, Series]], None]
 
-QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.rows for query in queries()}
+QUERIES = {query.title.removeprefix("Nomad / Jobs / "): query.expr for query in readings()}
 
-TILES = [f"{CONDITIONS[condition].text} / A" for condition in Condition]
-UNMONITORED = "Regions not monitored / A"
-CHECK_FAILS = "State of all jobs / E"
-CHECK_UNKNOWN = "State of all jobs / F"
+PROBLEM_TILES = [CONDITIONS[condition].text for condition in PROBLEMS]
+CHECK_FAILS = "State of all jobs / Check fails"
+CHECK_UNKNOWN = "State of all jobs / Check unknown"
 
 REGION = 'nomad_cluster="prod", nomad_region="global"'
 WEB = f'{REGION}, nomad_namespace="shop", nomad_job="web"'
@@ -43,6 +43,7 @@ def view(instance: str, state: str, condition: str, running: int) -> dict[str, i
     job = f'{WEB}, instance="{instance}"'
     return {
         f'nomad_cluster_state{{{REGION}, instance="{instance}"}}': 1,
+        f'nomad_cluster_jobs{{{REGION}, instance="{instance}", condition="unknown"}}': 0,
         f'nomad_cluster_jobs{{{REGION}, instance="{instance}", condition="{condition}"}}': 1,
         f'nomad_job_state{{{job}, state="{state}", condition="{condition}"}}': 1,
         f'nomad_job_allocations_running{{{job}, task_group="app"}}': running,
@@ -52,7 +53,11 @@ def view(instance: str, state: str, condition: str, running: int) -> dict[str, i
 
 def tiles(only: str) -> dict[str, Series]:
     """Return the results of the tiles if the tile with the title ``only`` counts one job."""
-    return {title: {"{}": int(title == f"{only} / A")} for title in TILES}
+    return {title: {"{}": int(title == only)} for title in (*PROBLEM_TILES, "OK")}
+
+
+def all_known(answer: str) -> dict[str, Series]:
+    return {"The exporter reads the jobs": {"{}": list(COVERAGE_STATES).index(answer)}}
 
 
 def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
@@ -60,10 +65,10 @@ def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
         view("a", "partly_running", "degraded", 2) | view("b", "given_up", "down", 0),
         {
             **tiles("Down"),
-            UNMONITORED: {"{}": 0},
-            "State of all jobs / A": {f'{{{WEB}, state="given_up"}}': RANKS[Condition.DOWN]},
-            "State of all jobs / B": {f"{{{WEB}}}": 0},
-            "State of all jobs / C": {f"{{{WEB}}}": 3},
+            **all_known("Yes"),
+            "State of all jobs / Condition": {f'{{{WEB}, state="given_up"}}': RANKS[Condition.DOWN]},
+            "State of all jobs / Running": {f"{{{WEB}}}": 0},
+            "State of all jobs / Wanted": {f"{{{WEB}}}": 3},
             "Allocations of services / B": {"{}": 3},
             "Jobs with a problem / B": {"{}": 1},
             "Jobs with a problem / D": {"{}": 0},
@@ -74,7 +79,7 @@ def test_pair_counts_a_job_once_in_its_worst_condition(expect: Expect) -> None:
 def test_exporter_that_has_not_read_a_job_adds_nothing(expect: Expect) -> None:
     expect(
         view("a", "running", "ok", 3) | view("b", "unread", "unknown", 3),
-        {**tiles("OK"), "State of all jobs / A": {f'{{{WEB}, state="running"}}': RANKS[Condition.OK]}},
+        {**tiles("OK"), "State of all jobs / Condition": {f'{{{WEB}, state="running"}}': RANKS[Condition.OK]}},
     )
 
 
@@ -96,7 +101,7 @@ def test_checks_of_all_task_groups_count_as_the_exporter_that_knows_them_reports
         | checks("b", "cache", failing=1, unknown=1),
         {
             **tiles("Degraded"),
-            "State of all jobs / A": {f'{{{WEB}, state="checks_failing"}}': RANKS[Condition.DEGRADED]},
+            "State of all jobs / Condition": {f'{{{WEB}, state="checks_failing"}}': RANKS[Condition.DEGRADED]},
             CHECK_FAILS: {f"{{{WEB}}}": 3},
             CHECK_UNKNOWN: {f"{{{WEB}}}": 1},
         },
@@ -107,29 +112,29 @@ def test_job_without_monitored_checks_has_no_count_of_checks(expect: Expect) -> 
     expect(view("a", "running", "ok", 3), {CHECK_FAILS: {}, CHECK_UNKNOWN: {}})
 
 
-def test_unknown_checks_do_not_prove_that_no_job_is_down(tmp_path: Path) -> None:
-    [down] = [query.expr for query in queries() if query.title == "Nomad / Jobs / Down / A"]
+def test_unknown_checks_do_not_prove_that_no_job_is_down(expect: Expect) -> None:
     problem = {f'nomad_problem_start_timestamp_seconds{{{REGION}, kind="checks_unknown"}}': 60}
-    partly_unknown = {"{}": -1}
 
-    assert_results(view("a", "running", "ok", 3) | problem, {down: partly_unknown}, tmp_path)
+    expect(view("a", "running", "ok", 3) | problem, {"Down": {"{}": GAP}, **all_known("No: checks are unknown")})
 
 
 def test_unread_jobs_do_not_prove_that_no_job_is_down(expect: Expect) -> None:
-    expect(view("a", "unread", "unknown", 0), {"Down / A": {}, "Unknown / A": {"{}": 1}})
+    expect(view("a", "unread", "unknown", 0), {"Down": {"{}": GAP}, "OK": {}, **all_known("No: some jobs are unread")})
 
 
-def test_region_without_a_list_of_jobs_is_shown_as_not_monitored(expect: Expect) -> None:
-    row = {f"{{{REGION}}}": RANKS[NOT_MONITORED]}
+@pytest.mark.parametrize(("has_leader", "answer"), [(1, "No: a region is not read"), (0, "No: a region has no leader")])
+def test_region_without_a_list_of_jobs_is_shown_as_unknown(expect: Expect, has_leader: int, answer: str) -> None:
+    row = {f"{{{REGION}}}": RANKS[UNKNOWN_JOBS]}
 
     expect(
-        {**CLUSTER_STATE, f"nomad_cluster_jobs_monitored{{{REGION}}}": 0},
+        {**CLUSTER_STATE, f"nomad_cluster_has_leader{{{REGION}}}": has_leader},
         {
-            **{title: {} for title in (*TILES, "Jobs with a problem / B", "Allocations of services / A")},
-            UNMONITORED: {"{}": 1},
-            "State of all jobs / A": row,
-            "Periodic jobs / A": row,
-            "Deployments / A": row,
+            **{title: {"{}": GAP} for title in PROBLEM_TILES},
+            **{title: {} for title in ("OK", "Jobs with a problem / B", "Allocations of services / A")},
+            **all_known(answer),
+            "State of all jobs / Condition": row,
+            "Periodic jobs / Condition": row,
+            "Deployments / C": {f'{{{REGION}, status="{UNKNOWN_JOBS}"}}': 1},
             "Jobs with a problem / A": {"{}": 1},
         },
     )
@@ -137,8 +142,8 @@ def test_region_without_a_list_of_jobs_is_shown_as_not_monitored(expect: Expect)
 
 def test_monitored_region_without_jobs_has_none_that_is_down(expect: Expect) -> None:
     expect(
-        {**CLUSTER_STATE, f'nomad_cluster_jobs{{{REGION}, condition="ok"}}': 0},
-        {"Down / A": {"{}": 0}, UNMONITORED: {"{}": 0}},
+        {**CLUSTER_STATE, f'nomad_cluster_jobs{{{REGION}, condition="unknown"}}': 0},
+        {"Down": {"{}": 0}, **all_known("Yes")},
     )
 
 
@@ -150,7 +155,13 @@ def test_last_results_of_a_periodic_job_are_the_newest_that_an_exporter_knows(ex
         for (instance, result), seconds in launches.items()
     }
 
-    expect(series, {"Periodic jobs / B": {f"{{{WEB}}}": 160_000}, "Periodic jobs / C": {f"{{{WEB}}}": 220_000}})
+    expect(
+        series,
+        {
+            "Periodic jobs / Last success": {f"{{{WEB}}}": 160_000},
+            "Periodic jobs / Last failure": {f"{{{WEB}}}": 220_000},
+        },
+    )
 
 
 def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Expect) -> None:
@@ -158,5 +169,13 @@ def test_namespace_without_read_job_does_not_seem_free_of_deployments(expect: Ex
 
     expect(
         {**view("a", "running", "ok", 3), f'nomad_cluster_jobs_capability{{{shop}, capability="read-job"}}': 0},
-        {"Deployments / A": {f'{{{shop}, status="needs read-job"}}': RANKS[NOT_MONITORED]}},
+        {"Deployments / B": {f'{{{shop}, status="needs read-job"}}': 0}, "Deployments / Summary": {}},
     )
+
+
+@pytest.mark.parametrize(("mebibytes", "shown"), [(512, {f"{{{WEB}}}": 512}), (0, {}), (-512, {})])
+def test_only_a_real_lack_of_memory_adds_a_row(expect: Expect, mebibytes: int, shown: Series) -> None:
+    leader = {f"nomad_nomad_{name}{{{REGION}}}": 1 for name in ("heartbeat_active", "job_status_running")}
+    lack = {f'nomad_nomad_blocked_evals_job_memory{{{REGION}, namespace="shop", exported_job="web"}}': mebibytes}
+
+    expect(leader | lack, {"Jobs with queued, failed or restarting allocations / Lacking memory": shown})

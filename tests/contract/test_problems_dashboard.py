@@ -2,12 +2,21 @@
 
 import pytest
 
-from tests.support.dashboards import assert_results, queries
+from nomad_exporter.conclusions.problems.faults import Fault
+from nomad_exporter.conclusions.problems.kinds import Kind
+from tests.support.dashboards import assert_results, queries, readings, with_letters
 
-QUERIES = {query.title.removeprefix("Nomad / "): query for query in queries()}
+QUERIES = {query.title.removeprefix("Nomad / "): query.expr for query in readings()}
 
-FLEET = QUERIES["Fleet / Problems / A"]
-JOBS = QUERIES["Jobs / Problems of jobs / A"]
+FLEET = "Fleet / Problems"
+JOBS = "Jobs / Problems of jobs"
+
+FLEET_ROWS = with_letters(
+    {query.title[-1]: query for query in queries() if FLEET in query.title and '"subject"' in query.expr}
+)
+"""The rows of Fleet, each with the letter of its query, which decides its place among the rows of one severity."""
+
+MISSING = "None found, but data is missing"
 
 EAST = {"nomad_cluster": "prod", "nomad_region": "east"}
 
@@ -21,7 +30,7 @@ HEALTHY = {
     selector("nomad_exporter_agent_info", agent="s1"): 1,
     selector("nomad_cluster_state", **EAST, state="ok"): 1,
     selector("nomad_cluster_nodes", **EAST): 1,
-    selector("nomad_cluster_jobs", **EAST): 1,
+    selector("nomad_cluster_jobs", **EAST, condition="unknown"): 0,
     selector("nomad_job_state", **EAST, nomad_job="api", condition="ok"): 1,
 }
 
@@ -43,50 +52,64 @@ def of_job(name, kind, fault, **labels):
 def expect(tmp_path):
     """Assert that a table has exactly these rows, of which only the given labels are compared."""
 
-    def check(query, series, rows):
+    def check(table, series, rows):
         labels = ", ".join(rows[0])
         results = {selector("", **row): 1 for row in rows}
-        assert_results(series, {f"count by ({labels}) ({query.expr})": results}, tmp_path)
+        shown = f"{QUERIES[f'{table} / Since']} or {QUERIES[f'{table} / Summary']}"
+        assert_results(series, {f"count by ({labels}) ({shown})": results}, tmp_path)
 
     return check
 
 
-@pytest.mark.parametrize("query", [FLEET, JOBS], ids=str)
+@pytest.mark.parametrize("query", [FLEET, JOBS])
 @pytest.mark.parametrize(
     ("series", "text"),
     [
-        (HEALTHY | OLD_EXPORTER, "No data"),
+        (HEALTHY | OLD_EXPORTER, MISSING),
         (NEW_EXPORTER, "No data"),
-        (HEALTHY | NEW_EXPORTER | OLD_EXPORTER, "Partly unknown"),
-        (HEALTHY | NEW_EXPORTER | REGION_WITHOUT_JOBS, "Partly unknown"),
+        (HEALTHY | NEW_EXPORTER | OLD_EXPORTER, MISSING),
+        (HEALTHY | NEW_EXPORTER | REGION_WITHOUT_JOBS, MISSING),
     ],
 )
 def test_empty_table_does_not_reassure_without_a_measurement(expect, query, series, text):
     expect(query, series, [{"summary": text}])
 
 
-@pytest.mark.parametrize("query", [FLEET, JOBS], ids=str)
+@pytest.mark.parametrize("query", [FLEET, JOBS])
 def test_empty_table_reassures_if_all_is_measured(expect, query):
     expect(query, HEALTHY | NEW_EXPORTER, [{"summary": "No problem was found"}])
 
 
-def test_worst_group_comes_first_and_begins_with_its_cause(expect):
+def test_causes_come_before_their_effects(tmp_path):
     in_order = [
-        (problem("node_lost", "clients", agent="c1"), "1 2 prod east clients 1 warning c1"),
-        (of_job("pay", "job_down", "clients", severity="critical"), "1 2 prod east clients 3 critical shop/pay"),
-        (of_job("api", "job_degraded", "clients"), "1 2 prod east clients 4 warning shop/api"),
-        (problem("client_silent", "clients", agent="c3"), "1 2 prod east clients 5 warning c3"),
-        (of_job("web", "job_down", "job", severity="critical"), "1 3 prod east job 3 critical shop/web"),
-        (problem("agent_silent", "servers", agent="s1"), "2 1 prod east servers 1 warning s1"),
-        (problem("no_tolerance", "servers"), "2 1 prod east servers 2 warning east"),
-        (of_job("cart", "job_down", "job"), "2 3 prod east job 3 warning shop/cart"),
-        (problem("driver_unhealthy", "drivers", agent="c2", confirmed="false"), "3 2 prod east drivers 1 warning c2"),
+        problem("quorum_lost", "servers"),
+        problem("agent_silent", "servers", agent="s1"),
+        problem("node_lost", "clients", agent="c1"),
+        problem("scheduling_stalled", "scheduler"),
+        of_job("pay", "job_down", "clients"),
+        of_job("api", "job_degraded", "clients"),
+        problem("agent_not_ready", "servers", agent="c3"),
+        problem("poll_failing", "monitoring", agent="c2"),
     ]
-    series = {name: start for each, _ in in_order for name, start in each.items()}
-    keys = [key for _, key in in_order]
+    series = {name: position for position, each in enumerate(in_order) for name in each}
+    results = {f'{{query="{letter}"}}': 1000 * position for position, letter in enumerate("ABDEFGIN")}
 
-    assert keys == sorted(keys)
-    expect(FLEET, series, [{"order": key} for key in keys])
+    assert_results(series, {f"sum by (query) ({FLEET_ROWS})": results}, tmp_path)
+
+
+@pytest.mark.parametrize("fault", [Fault.SERVERS, Fault.MONITORING])
+def test_every_kind_of_problem_has_one_row(tmp_path, fault):
+    series = {}
+    for kind in Kind:
+        if kind.label.startswith(("agent_", "client_", "node_", "driver_", "poll_")):
+            series |= problem(kind.label, fault, agent=kind.label)
+        elif "job_" in kind.label or "deployment_" in kind.label:
+            series |= of_job(kind.label, kind.label, fault)
+        else:
+            series |= problem(kind.label, fault)
+    results = {f'{{kind="{kind.label}"}}': 1 for kind in Kind}
+
+    assert_results(series, {f"count by (kind) ({FLEET_ROWS})": results}, tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -94,34 +117,32 @@ def test_worst_group_comes_first_and_begins_with_its_cause(expect):
     [
         (of_job("web", "job_degraded", "job", instance="b", start=90, summary="later"), "job_degraded"),
         (of_job("web", "job_starting", "job", instance="b", start=90), "job_degraded"),
-        (
-            of_job("web", "job_degraded", "job", instance="b", start=30, confirmed="false", summary="new"),
-            "job_degraded",
-        ),
+        (of_job("web", "job_degraded", "job", instance="b", start=30, summary="earlier"), "earlier"),
         (of_job("web", "job_down", "clients", instance="b", start=90), "job_down"),
     ],
 )
 def test_pair_has_one_row_for_a_job(expect, other_view, shown):
-    expect(FLEET, of_job("web", "job_degraded", "job") | other_view, [{"problem": shown}])
+    expect(FLEET, of_job("web", "job_degraded", "job") | other_view, [{"summary": shown}])
 
 
 def test_dead_client_has_one_row(expect):
     series = problem("node_lost", "clients", agent="c1") | problem("client_silent", "clients", agent="c1")
 
-    expect(FLEET, series, [{"problem": "node_lost"}])
+    expect(FLEET, series, [{"summary": "node_lost"}])
 
 
 def test_exporter_that_is_cut_off_blames_nobody(expect):
     cut_off = problem("agent_silent", "servers", agent="s1", instance="b") | problem(
         "no_leader", "servers", instance="b"
     )
+    cut_off |= problem("jobs_unread", "monitoring", instance="b", nomad_region="unknown")
     seen = {selector("nomad_agent_ready", nomad_cluster="prod", agent="s1"): 1}
 
     expect(FLEET, HEALTHY | NEW_EXPORTER | seen | cut_off, [{"summary": "No problem was found"}])
 
 
 def test_jobs_have_a_row_for_unknown_service_checks(expect):
-    expect(JOBS, HEALTHY | NEW_EXPORTER | problem("checks_unknown", "monitoring"), [{"problem": "checks_unknown"}])
+    expect(JOBS, HEALTHY | NEW_EXPORTER | problem("checks_unknown", "monitoring"), [{"summary": "checks_unknown"}])
 
 
 def test_jobs_have_only_the_shared_faults_that_affect_jobs(expect):
@@ -153,4 +174,4 @@ def test_problem_links_to_the_dashboard_of_its_subject(expect, series, dashboard
 
 
 def test_since_is_the_start_of_the_problem(tmp_path):
-    assert_results(problem("quorum_lost", "servers", start=60), {f"sum({FLEET.expr})": {"{}": 60_000}}, tmp_path)
+    assert_results(problem("quorum_lost", "servers", start=60), {f"sum({FLEET_ROWS})": {"{}": 60_000}}, tmp_path)

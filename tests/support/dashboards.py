@@ -6,7 +6,7 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,9 @@ FILES = sorted((Path(__file__).parents[2] / "grafana").glob("*.json"))
 
 WORKLOAD_BOARDS = ("Nomad / Jobs", "Nomad / Node")
 """The dashboards that show Nomad's own telemetry."""
+
+GAP = 0.5
+"""The value that a tile shows as "Unknown"."""
 
 Json = dict[str, Any]
 
@@ -40,11 +43,6 @@ class Query:
     def __str__(self) -> str:
         return self.title
 
-    @property
-    def rows(self) -> str:
-        """The query without the series that stands in for an empty table."""
-        return f"({self.expr}) and on (summary) vector(1)"
-
     def name(self, labels: Mapping[str, str]) -> str:
         """Return the name that Grafana shows for a series."""
         return re.sub(r"\{\{(\w+)\}\}", lambda found: labels[found[1]], self.names)
@@ -62,24 +60,91 @@ def panels(board: Json) -> Iterator[Json]:
 
 
 def queries() -> Iterator[Query]:
-    """Yield the queries of all panels and annotations."""
+    """Yield the queries of all panels and annotations, as Prometheus gets them."""
     for board in map(load, FILES):
         for panel in panels(board):
-            for target in panel["targets"]:
-                name = f"{board['title']} / {panel['title']} / {target['refId']}"
-                yield Query(board["title"], name, target["expr"], target.get("legendFormat", ""), _columns(panel))
-        for annotation in board["annotations"]["list"]:
-            if "expr" in annotation:
-                name = f"{board['title']} / annotation / {annotation['name']}"
-                yield Query(board["title"], name, annotation["expr"], annotation["textFormat"], frozenset())
+            yield from _queries(board, panel).values()
+        yield from _annotations(board)
+
+
+def readings() -> Iterator[Query]:
+    """Yield a query for each thing that a user sees, which combines the panel's queries as Grafana does.
+
+    A tile with one value has the title of its panel. A column has its own title, and other queries have their letter.
+    """
+    for board in map(load, FILES):
+        for panel in panels(board):
+            yield from _readings(board, panel)
+        yield from _annotations(board)
+
+
+def with_letters(queries: Mapping[str, Query]) -> str:
+    """Return the series of all queries, each with the letter of its query in the label ``query``."""
+    return " or ".join(f'label_replace({each.expr}, "query", "{letter}", "", "")' for letter, each in queries.items())
+
+
+def _queries(board: Json, panel: Json) -> dict[str, Query]:
+    title = f"{board['title']} / {panel['title']}"
+    return {
+        target["refId"]: Query(
+            board["title"],
+            f"{title} / {target['refId']}",
+            target["expr"],
+            target.get("legendFormat", ""),
+            _columns(panel),
+        )
+        for target in panel["targets"]
+    }
+
+
+def _annotations(board: Json) -> Iterator[Query]:
+    for annotation in board["annotations"]["list"]:
+        if "expr" in annotation:
+            name = f"{board['title']} / annotation / {annotation['name']}"
+            yield Query(board["title"], name, annotation["expr"], annotation["textFormat"], frozenset())
+
+
+def _readings(board: Json, panel: Json) -> Iterator[Query]:
+    title = f"{board['title']} / {panel['title']}"
+    own = _queries(board, panel)
+    if panel["type"] == "stat" and len(own) == 1:
+        yield replace(own["A"], title=title)
+        return
+    unused = dict(own)
+    calculations = steps(panel, "calculateField")
+    for step in calculations:
+        fields = step["reduce"].get("include")
+        letters = [field.removeprefix("Value #")[0] for field in fields] if fields else list(own)
+        expr = f"{step['reduce']['reducer']} without (query) ({with_letters({each: own[each] for each in letters})})"
+        if step.get("alias") == "Summary":
+            # The other queries of the summary are part of no column.
+            letters = [field[-1] for field in fields if not field.endswith("(max)")]
+            expr = _summary(panel, expr)
+        yield replace(own["A"], title=f"{title} / {step['alias']}" if fields else title, expr=expr)
+        for letter in letters:
+            del unused[letter]
+    yield from unused.values()
+
+
+def _summary(panel: Json, highest: str) -> str:
+    """Return a series with the text of a table's summary in the label ``summary``, if that column is visible."""
+    *_, hidden, visible = panel["fieldConfig"]["overrides"]
+    [mappings] = [option["value"] for option in hidden["properties"] if option["id"] == "mappings"]
+    expr = f'count_values("summary", max({highest}) < {visible["matcher"]["options"]["value"]})'
+    for value, shown in mappings[0]["options"].items():
+        expr = f'label_replace({expr}, "summary", "{shown["text"]}", "summary", "{value}")'
+    return expr
+
+
+def steps(panel: Json, kind: str) -> list[Json]:
+    """Return the options of the panel's transformations of one kind."""
+    return [step["options"] for step in panel.get("transformations", ()) if step["id"] == kind]
 
 
 def _columns(panel: Json) -> frozenset[str]:
-    options = [transformation["options"] for transformation in panel.get("transformations", ())]
-    renamed = (name for each in options for name in each.get("renameByName", ()) if not name.startswith("Value"))
-    grouped = (each[key] for each in options for key in ("rowField", "columnField") if key in each)
-    sorted_by = (key["field"] for each in options for key in each.get("sort", ()))
-    return frozenset((*renamed, *grouped, *sorted_by)) - {"summary"}
+    joined = (name for each in steps(panel, "groupBy") for name in each["fields"] if not name.startswith("Value"))
+    grouped = (each[key] for each in steps(panel, "groupingToMatrix") for key in ("rowField", "columnField"))
+    return frozenset((*joined, *grouped))
 
 
 def expand(expr: str, variables: Variables) -> str:

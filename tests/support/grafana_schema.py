@@ -87,9 +87,15 @@ class Defaults(Strict):
     custom: Custom | None = None
 
 
+class ValueTest(Strict):
+    reducer: Literal["max"]
+    op: Literal["lt"]
+    value: int
+
+
 class Matcher(Strict):
-    id: Literal["byName", "byRegexp", "byType"]
-    options: str
+    id: Literal["byName", "byRegexp", "byType", "byValue"]
+    options: str | ValueTest
 
 
 class Link(Strict):
@@ -233,8 +239,48 @@ class OrganizeFields(Strict, tag_field="id", tag="organize"):
     options: Organize
 
 
+class QueryFilter(Strict):
+    id: Literal["byRefId"]
+    options: str
+
+
+class Grouping(Strict):
+    operation: Literal["groupby", "aggregate"]
+    aggregations: list[Literal["max"]]
+
+
+class GroupBy(Strict, tag_field="id", tag="groupBy"):
+    filter: QueryFilter
+    options: dict[Literal["fields"], dict[str, Grouping]]
+
+
 class Merge(Strict, tag_field="id", tag="merge"):
     options: dict[str, None]
+    filter: QueryFilter | None = None
+
+
+class Concatenate(Strict, tag_field="id", tag="concatenate"):
+    options: dict[str, None]
+
+
+class RowReducer(Strict):
+    reducer: Literal["max", "min"]
+    include: list[str] = []
+
+
+class Calculation(Strict):
+    mode: Literal["reduceRow"]
+    reduce: RowReducer
+    alias: str = ""
+    replace_fields: bool = False
+
+
+class CalculateField(Strict, tag_field="id", tag="calculateField"):
+    options: Calculation
+
+
+class FilterFields(Strict, tag_field="id", tag="filterFieldsByName"):
+    options: dict[Literal["exclude"], dict[Literal["pattern"], str]]
 
 
 class SortBy(Strict, tag_field="id", tag="sortBy"):
@@ -283,6 +329,7 @@ class StatOptions(Strict):
     color_mode: Literal["value", "background"]
     text_mode: Literal["auto", "name"]
     reduce_options: Reduce
+    text: dict[Literal["valueSize"], int]
     justify_mode: Literal["auto"]
     orientation: Literal["auto", "horizontal"]
     percent_change_color_mode: Literal["standard"]
@@ -292,6 +339,7 @@ class StatOptions(Strict):
 
 class Stat(Panel, tag_field="type", tag="stat"):
     options: StatOptions
+    transformations: list[Merge | CalculateField] = []
 
 
 class TimeSeriesOptions(Strict):
@@ -332,7 +380,9 @@ class TableOptions(Strict):
 
 class Table(Panel, tag_field="type", tag="table"):
     options: TableOptions
-    transformations: list[Merge | SortBy | OrganizeFields | Matrix]
+    transformations: list[
+        GroupBy | Merge | Concatenate | CalculateField | SortBy | FilterFields | OrganizeFields | Matrix
+    ]
 
 
 class Row(Strict, tag_field="type", tag="row"):

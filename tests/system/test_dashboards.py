@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.support.dashboards import FILES, WORKLOAD_BOARDS, Query, Variables, expand, load, queries, select_all
+from tests.support.dashboards import FILES, WORKLOAD_BOARDS, Query, Variables, expand, load, readings, select_all
 from tests.support.demo import Demo, running_demo
 from tests.support.exporter import Exporter, running
 from tests.support.prometheus import Prometheus, Row, scraping
@@ -30,7 +30,10 @@ INCIDENTS = ("quorum-lost", "full-restart", "version-skew")
 
 EMPTY = {
     "Nomad / Exporter / Values left out / B": "no answer exceeds a limit of the exporter",
-    **{f"Nomad / Cluster / Nodes out of service / {letter}": "no client is down for long" for letter in "AB"},
+    **{
+        f"Nomad / Cluster / Nodes out of service / {column}": "no client is down for long"
+        for column in ("Condition", "Since")
+    },
     "Nomad / Client / Clients that were not ready / B": "a client is killed, so not all were always ready",
 }
 """Queries that may have no result, with the reason."""
@@ -44,9 +47,12 @@ groups:
 """
 """The record by which dashboards know that rules are loaded, and an alert that fires at once."""
 
-QUERIES = tuple(query for query in queries() if query.board not in WORKLOAD_BOARDS)
+QUERIES = tuple(
+    query for query in readings() if query.board not in WORKLOAD_BOARDS and not query.title.endswith("/ Summary")
+)
 
-COUNTS = tuple(query for query in QUERIES if query.expr.startswith(("sum(", "count(", "(sum(", "(count(")))
+COUNTS = tuple(query for query in QUERIES if query.title.count(" / ") == 2 and re.search(r"(sum|count)\(", query.expr))
+"""The tiles that count something."""
 
 BOARDS = {board["title"]: board for board in map(load, FILES) if board["title"] not in WORKLOAD_BOARDS}
 
@@ -67,7 +73,7 @@ class Run:
     end: float
 
     def series(self, query: Query) -> list[dict[str, str]]:
-        return self.prometheus.series(expand(query.rows, self.variables[query.board]), self.begin, self.end)
+        return self.prometheus.series(expand(query.expr, self.variables[query.board]), self.begin, self.end)
 
     def now(self, query: Query, **fixed: str) -> list[Row]:
         return self.prometheus.query(expand(query.expr, {**self.variables[query.board], **fixed}))
@@ -108,7 +114,9 @@ def test_query_returns_series_with_names_of_their_own(run: Run, query: Query) ->
         assert not series, "these exporters leave out no series"
     else:
         assert series or str(query) in EMPTY
-    if query.columns:
+    if "/ Problems /" in query.title:
+        assert all({"subject", "dashboard", "summary"} <= labels.keys() for labels in series)
+    elif query.columns:
         assert {label for labels in series for label in labels} <= query.columns
     else:
         names = [query.name(labels) for labels in series]

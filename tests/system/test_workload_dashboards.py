@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.dashboards import FILES, WORKLOAD_BOARDS, expand, load, queries, select_all
+from tests.support.dashboards import FILES, WORKLOAD_BOARDS, expand, load, readings, select_all
 from tests.support.demo import running_demo
 from tests.support.prometheus import Prometheus
 from tests.support.real_tools import require_tool
@@ -13,10 +13,13 @@ from tests.support.waiting import PATIENCE, eventually, eventually_equal
 
 pytestmark = [pytest.mark.full, pytest.mark.alone, pytest.mark.timeout(300)]
 
-QUERIES = {str(each): each for each in queries() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
+QUERIES = {str(each): each for each in readings() if each.board in WORKLOAD_BOARDS and "annotation" not in str(each)}
 
-OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / B", "Nomad / Jobs / Periodic jobs / C")
+OF_ENDED_RUNS = ("Nomad / Jobs / Periodic jobs / Last success", "Nomad / Jobs / Periodic jobs / Last failure")
 """Queries that have a result only after a minute. contract/test_jobs_dashboard.py tests them without waiting."""
+
+OF_OTHER_FAULTS = ("/ Summary", "Deployments / B", "Deployments / C", "/ Lacking memory")
+"""The ends of the titles of queries that need an empty table, jobs that cannot be read, or a lack of memory."""
 
 OPTIONAL = {"state", "status", "version", "agent"}
 """Labels that only one query of a table or only some rows have. Every query must have the others, which join rows."""
@@ -37,17 +40,21 @@ def prometheus():
 
 def expr(prometheus, title, **fixed):
     [board] = [board for board in map(load, FILES) if board["title"] == QUERIES[title].board]
-    return expand(QUERIES[title].rows, select_all(board, prometheus, **fixed))
+    return expand(QUERIES[title].expr, select_all(board, prometheus, **fixed))
 
 
-@pytest.mark.parametrize("title", [title for title in QUERIES if title not in OF_ENDED_RUNS])
+@pytest.mark.parametrize(
+    "title", [title for title in QUERIES if not title.endswith((*OF_ENDED_RUNS, *OF_OTHER_FAULTS))]
+)
 def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     def series():
         return prometheus.series(expr(prometheus, title), time.time() - 120, time.time())
 
     eventually(series)
     query, found = QUERIES[title], series()
-    if query.columns:
+    if "/ Problems of jobs /" in title:
+        assert all({"subject", "dashboard", "summary"} <= labels.keys() for labels in found)
+    elif query.columns:
         assert all(query.columns - OPTIONAL <= labels.keys() <= query.columns for labels in found)
     else:
         assert len({query.name(labels) for labels in found}) == len(found), "two lines have one name"
@@ -58,7 +65,7 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
     [
         ("Jobs / Down", {"nomad_job": "too-big|web"}, 1),
         ("Jobs / Down", {"nomad_namespace": "shop"}, 0),
-        ("Jobs / Regions not monitored", {}, 0),
+        ("Jobs / The exporter reads the jobs", {}, 0),
         ("Jobs / Jobs without a place", {}, 1),
         ("Jobs / Jobs without a place", {"nomad_job": "web"}, 0),
         ("Jobs / Failing jobs", {}, 1),
@@ -66,23 +73,23 @@ def test_query_returns_series_that_its_panel_can_show(prometheus, title):
         ("Jobs / Restarting tasks", {}, 1),
         ("Jobs / Without telemetry", {}, 0),
         ("Node / Restarting tasks", {}, 1),
-        ("Node / Without telemetry", {}, 0),
+        ("Node / Worst machine", {}, 0),
     ],
     ids=str,
 )
 def test_first_row_counts_what_does_not_run(prometheus, title, selected, number):
-    eventually_equal(lambda: prometheus.query(expr(prometheus, f"Nomad / {title} / A", **selected)), [(number,)])
+    eventually_equal(lambda: prometheus.query(expr(prometheus, f"Nomad / {title}", **selected)), [(number,)])
 
 
 def test_only_jobs_with_a_problem_need_attention(prometheus):
-    queued = expr(prometheus, "Nomad / Jobs / Jobs with queued, failed or restarting allocations / B")
+    queued = expr(prometheus, "Nomad / Jobs / Jobs with queued, failed or restarting allocations / Queued")
 
-    eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("crashes", 0), ("too-big", 1)])
+    eventually_equal(lambda: prometheus.query(queued, "nomad_job"), [("too-big", 1)])
 
 
 def test_only_the_restarting_allocation_stays_pending_after_the_deployment_has_failed(prometheus):
     deployments = expr(prometheus, "Nomad / Jobs / Deployments / A", nomad_job="crashes")
-    pending = expr(prometheus, "Nomad / Node / Pending allocations / A")
+    pending = expr(prometheus, "Nomad / Node / Pending allocations")
 
     eventually_equal(
         lambda: prometheus.query(f"count by (status) ({deployments})", "status"), [("failed", 1)], 3 * PATIENCE

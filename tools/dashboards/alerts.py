@@ -6,10 +6,10 @@ from grafana_foundation_sdk.models import units
 
 from tools.dashboards.board import RUNBOOKS
 from tools.dashboards.links import Link, cell
-from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
+from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import tile
-from tools.dashboards.queries import CLUSTER, with_subject
+from tools.dashboards.panels.tiles import problem_tile
+from tools.dashboards.queries import CLUSTER, Parts, with_copy, with_job_path
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN, REGION_COLUMN
 from tools.dashboards.states import Color, State, States
@@ -44,41 +44,48 @@ def firing(*matchers: str) -> str:
 
 def by_subject(alerts: str, aggregation: str) -> str:
     """Return one series for each alert, with its job, its agent or else its exporter in the label ``subject``."""
-    named = with_subject(alerts, default="instance")
+    named = with_job_path(alerts, "job_path")
+    for source in ("instance", "agent", "member"):
+        named = with_copy(named, "subject", source)
+    named = with_copy(named, "subject", "job_path", "(.+/.+)")
     return f"{aggregation} by (alertname, {CLUSTER}, subject) ({named})"
 
 
 def count_alerts(severity: str) -> str:
-    """Return the number of alerts that fire. It is 0 only with ``EVIDENCE``."""
-    return f"count({by_subject(firing(severity), 'group')})\nor 0 * group({EVIDENCE})"
+    """Return the number of alerts that fire, or no series."""
+    return f"count({by_subject(firing(severity), 'group')})"
 
 
 ALERT_TILES = [
-    tile(
+    problem_tile(
         "Critical alerts",
         "Critical alerts that fire in Prometheus, even if Alertmanager silences or inhibits them.",
         count_alerts(CRITICAL),
+        evidence=EVIDENCE,
         steps=ANY_IS_BAD,
         needs=needs.ALERTING_RULES,
     ),
-    tile(
+    problem_tile(
         "Warnings",
         "Alerts that fire in Prometheus, and whose severity is neither critical nor info.",
         count_alerts(WARNING),
-        steps=NONE_IS_GOOD,
+        evidence=EVIDENCE,
         needs=needs.ALERTING_RULES,
     ),
 ]
 
-SEVERITY = "\nor ".join(f"{rank} * {firing(severity)}" for rank, severity in enumerate(SEVERITIES))
+SEVERITY: Parts = {
+    f"Alerts of the severity {state.text}.": f"{rank} * {by_subject(firing(severity), 'group')}"
+    for rank, (severity, state) in enumerate(SEVERITIES.items())
+}
 
-ACTIVE_SINCE = f"1000 * ALERTS_FOR_STATE{{{SELECTED}}}\nand ignoring (alertstate) {firing()}"
+ACTIVE_SINCE = f"1000 * ALERTS_FOR_STATE{{{SELECTED}}} and ignoring (alertstate) {firing()}"
 
 ALERTS_TABLE = table(
     "Firing alerts",
     "The name of an alert links to its runbook, at the address in the variable Runbooks.",
     [
-        Value("Severity", by_subject(SEVERITY, "max"), states=SEVERITIES),
+        Value("Severity", SEVERITY, states=SEVERITIES),
         Label("Alert", "alertname", link=Link("Open the runbook", f"${{{RUNBOOKS}:raw}}#{cell('Alert')}")),
         Label("Subject", "subject"),
         CLUSTER_COLUMN,

@@ -23,7 +23,7 @@ from grafana_foundation_sdk.models.dashboard import (
 
 from tools.dashboards.links import uid
 from tools.dashboards.panels.frame import DATA_SOURCE
-from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, select
+from tools.dashboards.queries import AGENT, CLUSTER_NAME, OF_REGION, TARGET, finish, select
 from tools.dashboards.shared.agents import with_role
 from tools.dashboards.states import Color
 
@@ -91,7 +91,7 @@ def render(board: Board) -> str:
     for number, panel in enumerate(_panels(content), 1):
         panel["id"] = number
         for target in panel.get("targets", ()):
-            target["expr"] = select(target["expr"], role=board.role, has_jobs=board.has_jobs)
+            target["expr"] = finish(target["expr"], role=board.role, has_jobs=board.has_jobs)
     _remove_surplus(content)
     return json.dumps(content, indent=1, ensure_ascii=False) + "\n"
 
@@ -218,7 +218,7 @@ def _annotation(annotation: Annotation, board: Board) -> builders.AnnotationQuer
         .datasource(DATA_SOURCE)
         .enable(enable=True)
         .icon_color(annotation.color)
-        .expr(select(f"max by ({annotation.by}) ({changed} {selected}) * 1000", role=role))
+        .expr(finish(f"max by ({annotation.by}) ({changed} {selected}) * 1000", role=role))
         .use_value_for_time(use_value_for_time=True)
         .title_format(annotation.title)
         .text_format(" ".join(f"{{{{{label}}}}}" for label in annotation.by.split(", ")))

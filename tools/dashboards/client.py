@@ -11,11 +11,11 @@ from tools.dashboards.links import row_link
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table
 from tools.dashboards.panels.tiles import detail_tile, problem_tile, tile
-from tools.dashboards.queries import AGENT, OF_MONITORED, WHOLE_RANGE
+from tools.dashboards.queries import AGENT, OF_MONITORED, WHOLE_RANGE, single
 from tools.dashboards.shared import agents, clusters, needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP
+from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP, Color
 
 MINIMAL_CLIENTS = of_clients(minimal.MINIMAL_CLIENTS)
 
@@ -42,11 +42,15 @@ LEAST_READY = highest(f"min_over_time(nomad_agent_ready[{STEP}])", f"({SHARE_NOT
 WORST_STATE = f"3 - max by ({AGENT}) (min_over_time(nomad_agent_live[{STEP}]) + ({LEAST_READY}))"
 """The worst of ``AGENT_STATES`` in each step, for the clients that were not ready for longest."""
 
-ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0)\nand on () max({SHARE_NOT_READY}) == 0'
+ALWAYS_READY = f'group(nomad_cluster_clients{{state="ready"}} > 0) and on () max({SHARE_NOT_READY}) == 0'
 """One green line for all selected clients, if every one of them was ready for the whole selected time."""
 
 WITHOUT_ROLE = f"nomad_exporter_agent_info unless on ({AGENT}) nomad_agent_info"
 """The agents that have never answered. Any of them may be a dead client."""
+
+NODE_CONDITION = single(f"group by ({AGENT}, condition) (nomad_node_condition)")
+
+NODE_COLORS = {name: state.color for name, state in NODE_CONDITIONS.items() if state.color is not Color.GOOD}
 
 NODE_LINK = row_link("Show the workload", "node", nomad_cluster="Cluster", client="Client")
 
@@ -57,7 +61,7 @@ NOW = Row(
             "Not ready",
             "Clients that are down, not registered, or without contact to the servers.",
             f"sum(1 - {READY})",
-            gaps=f"{clusters.VANISHED_CLUSTERS} or {WITHOUT_ROLE}",
+            gaps={**clusters.VANISHED, "an agent has never answered": WITHOUT_ROLE},
             needs=needs.CLIENT,
             width=6,
         ),
@@ -90,7 +94,8 @@ NOW = Row(
                 agents.reason_column("Ready", Question.READY),
                 Value("", of_clients(agents.READY_REASON)),
                 agents.not_ready_since(of_clients(agents.NOT_READY)),
-                Value("Node", of_clients(f"({agents.NODE_CONDITION}) {OF_MONITORED}"), states=NODE_CONDITIONS),
+                Label("Node", "condition", width=120, colors=NODE_COLORS),
+                Value("", of_clients(f"{NODE_CONDITION} {OF_MONITORED}")),
                 Value("Heartbeat", each_client("nomad_agent_client_last_heartbeat_seconds", "min"), units.Seconds),
                 Value("Servers", each_client("nomad_agent_client_known_servers")),
                 agents.VERSION_COLUMN,

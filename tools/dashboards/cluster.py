@@ -11,7 +11,7 @@ from tools.dashboards.minimal import MINIMAL_CLIENTS
 from tools.dashboards.panels.frame import NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import AllClear, Label, Value, matrix, since, table
-from tools.dashboards.panels.tiles import name_tile, tile
+from tools.dashboards.panels.tiles import name_tile, tile, worst_tile
 from tools.dashboards.queries import AGENT, CLUSTER, OF_REGION, single, with_label
 from tools.dashboards.shared import agents, clusters, jobs, needs
 from tools.dashboards.shared.agents import of_servers
@@ -19,7 +19,6 @@ from tools.dashboards.shared.clusters import CLUSTER_COLUMN, CLUSTER_LEGEND
 from tools.dashboards.shared.raft import replication_graphs
 from tools.dashboards.states import (
     AGENT_STATES,
-    CLUSTER_STATES,
     MEMBER_STATES,
     NODE_CONDITIONS,
     STEP,
@@ -28,30 +27,35 @@ from tools.dashboards.states import (
     worst_agent_state,
 )
 
-OUT_OF_SERVICE = f"({agents.NODE_CONDITION}) > {list(NODE_CONDITIONS).index(NodeCondition.DRAINED)}"
-"""The condition of each node that is not ready, and has neither been replaced nor stopped after a drain."""
+IN_ORDER = (NodeCondition.READY, NodeCondition.REPLACED, NodeCondition.DRAINED)
+"""The conditions of nodes that need no attention."""
+
+NOT_IN_ORDER = [condition for condition in NODE_CONDITIONS if condition not in IN_ORDER]
+
+UNLESS_IN_ORDER = f'unless on ({AGENT}) nomad_node_condition{{condition=~"{"|".join(IN_ORDER)}"}}'
+
+NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, "condition", only=NOT_IN_ORDER)
 
 WITHOUT_LEADER = with_label(f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0", "agent", "No leader")
-LEADER = f"({clusters.LEADER}\nor on ({CLUSTER}) {WITHOUT_LEADER})"
 
-NAMED_LEADER = f"""label_join({LEADER}, "agent", " / ", "nomad_cluster", "nomad_region", "agent")
-and on () count({clusters.CURRENT_CLUSTERS}) > 1
-or on ({CLUSTER}) {LEADER}"""
-"""The leader, after the name of its cluster if several clusters are selected, as by a link from another dashboard."""
+SEVERAL_CLUSTERS = with_label(f"count(group by ({CLUSTER}) (nomad_cluster_state)) > 1", "agent", "Several clusters")
+"""A link from another dashboard can select several clusters. The leader of one must not seem to lead them all."""
+
+LEADER = f"{SEVERAL_CLUSTERS} or on () {clusters.LEADER} or on () {WITHOUT_LEADER}"
 
 ELECTIONS = " + ".join(f"increase(nomad_agent_leader_{kind}_total[{STEP}])" for kind in ("changes", "losses"))
 
 NEWEST_CHANGES = f"topk(50, max by ({AGENT}, change) (nomad_agent_last_change_timestamp_seconds {OF_REGION}))"
 
 TILES = [
-    tile(
+    worst_tile(
         "Control plane",
-        "The first state that applies: conflicting, quorum lost, no leader, unknown, no tolerance, degraded, OK.",
-        {CLUSTER_LEGEND: current_state("nomad_cluster_state", CLUSTER_STATES, CLUSTER)},
-        states=CLUSTER_STATES,
+        "The state of the servers. If several clusters are selected, it is that of the cluster that is worst off.",
+        clusters.STATE,
+        clusters.BY_URGENCY,
         link=tile_link("Show the servers", "server"),
     ),
-    name_tile("Leader", "The leader of the newest term.", NAMED_LEADER, "agent", needs=needs.SERVER),
+    name_tile("Leader", "The leader of the newest term.", LEADER, "agent", needs=needs.SERVER),
     tile(
         "Failure tolerance",
         "Healthy voters that can be lost, by the most cautious exporter. Stop no server unless it is above 0.",
@@ -68,7 +72,7 @@ TILES = [
     tile(
         "Clients not ready",
         "Clients that are down, not registered, or without contact to the servers.",
-        {CLUSTER_LEGEND: clusters.agents_not_ready("clients")},
+        {CLUSTER_LEGEND: clusters.CLIENTS_NOT_READY},
         steps=NONE_IS_GOOD,
         link=tile_link("Show the clients", "client"),
         needs=needs.CLIENT,
@@ -80,15 +84,16 @@ NODES = table(
     "Nodes out of service",
     "Clients as the servers see them. A lost node is down, and was neither drained nor replaced.",
     [
-        Value("Condition", OUT_OF_SERVICE, states=NODE_CONDITIONS),
+        Value("Condition", f"{NODE_CONDITION} {UNLESS_IN_ORDER}", states=NODE_CONDITIONS),
         Label("Node", "agent", link=row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")),
         CLUSTER_COLUMN,
-        since('nomad_node_condition{condition="ready"}', AGENT, OUT_OF_SERVICE),
+        since('nomad_node_condition{condition="ready"}', AGENT, f"nomad_node_condition {UNLESS_IN_ORDER}"),
     ],
     sort=["Condition", "Since"],
     all_clear=AllClear(
         "No node is lost, disconnected, ineligible or draining",
-        f"nomad_cluster_nodes unless on () ({clusters.ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_nodes)",
+        "nomad_cluster_nodes",
+        clusters.WITHOUT_NODES,
     ),
     needs=needs.NODES,
     height=6,
@@ -114,14 +119,15 @@ HISTORY = Row(
                 agents.AGENT_COLUMN,
                 CLUSTER_COLUMN,
                 Label("Change", "change", width=170),
-                Value("When", agents.with_dashboard(f"1000 * {NEWEST_CHANGES}"), units.DateTimeFromNow),
+                Value("When", f"1000 * {NEWEST_CHANGES}", units.DateTimeFromNow),
                 agents.DASHBOARD_COLUMN,
+                agents.dashboards_of(NEWEST_CHANGES),
             ],
             sort=["When"],
             all_clear=AllClear(
                 "The exporter has seen no change since it started",
                 f"nomad_agent_up == 1 {OF_REGION}",
-                gaps=f"({MINIMAL_CLIENTS}) {OF_REGION}",
+                {"the exporter leaves out series of clients": f"{MINIMAL_CLIENTS} {OF_REGION}"},
             ),
             needs=needs.ALL_AGENTS,
         ),
@@ -141,7 +147,7 @@ RAFT = Row(
         graph(
             "Leader changes",
             "Changes of the leader, also those between two polls. A loss counts once there is a leader again.",
-            {"{{nomad_cluster}}": f"max by (nomad_cluster) (round({ELECTIONS})\n{OF_REGION})"},
+            {"{{nomad_cluster}}": f"max by (nomad_cluster) (round({ELECTIONS}) {OF_REGION})"},
             needs=needs.SERVER,
         ),
         *replication_graphs(),
@@ -154,7 +160,7 @@ MEMBERS = Row(
         matrix(
             "Members as each server sees them",
             "A column for each monitored server. If the columns differ for more than a minute, the network is split.",
-            current_state("nomad_agent_member_status", MEMBER_STATES, "agent, member", "status", OF_REGION),
+            current_state(f"(nomad_agent_member_status == 1 {OF_REGION})", MEMBER_STATES, "agent, member", "status"),
             Label("Member", "member"),
             "agent",
             MEMBER_STATES,

@@ -9,7 +9,7 @@ from tools.dashboards.minimal import MINIMAL_CLIENTS
 from tools.dashboards.panels.frame import ANY_IS_BAD, BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import name_tile, tile
+from tools.dashboards.panels.tiles import SMALL_TEXT, name_tile, tile
 from tools.dashboards.queries import AGENT, OF_EXPORTERS
 from tools.dashboards.shared import agents, needs
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
@@ -45,8 +45,7 @@ NOW = Row(
         tile(
             "Agents with errors",
             "Agents of which the newest poll of any source failed, for any exporter.",
-            f"sum(\n  group by ({AGENT}) (nomad_exporter_poll_failing)\n"
-            f"  or group by ({AGENT}) (nomad_agent_live) * 0\n)",
+            f"sum(group by ({AGENT}) (nomad_exporter_poll_failing) or 0 * group by ({AGENT}) (nomad_agent_live))",
             steps=NONE_IS_GOOD,
         ),
         tile(
@@ -59,6 +58,7 @@ NOW = Row(
             unit=units.Seconds,
             steps=CERTIFICATE_STEPS,
             needs="an agent that is polled over TLS",
+            text_size=SMALL_TEXT,
         ),
         tile(
             "Configuration loaded",
@@ -75,20 +75,21 @@ POLLS = Row(
     [
         table(
             "Failing polls",
-            "docs/troubleshooting.md has the meaning and the remedy of each reason.",
+            "The exporter's status page explains each reason, and has its remedy.",
             [
                 agents.AGENT_COLUMN,
                 CLUSTER_COLUMN,
                 Label("Source", "source", width=120),
                 Label("Reason", "reason", width=200),
-                Value("", agents.with_dashboard(FAILING)),
+                Value("", FAILING),
                 Value(
                     "Last success",
-                    f"max by ({AGENT}, source) (nomad_exporter_poll_last_success_timestamp_seconds) * 1000\n"
+                    f"max by ({AGENT}, source) (nomad_exporter_poll_last_success_timestamp_seconds) * 1000 "
                     f"and on ({AGENT}, source) nomad_exporter_poll_failing",
                     unit=units.DateTimeFromNow,
                 ),
                 agents.DASHBOARD_COLUMN,
+                agents.dashboards_of("nomad_exporter_poll_failing"),
             ],
             sort=["Dashboard", "Last success"],
             all_clear=AllClear("No poll is failing", "nomad_agent_live"),
@@ -97,7 +98,7 @@ POLLS = Row(
             "Failing polls by reason",
             "One reason for many agents is a common cause, such as a rejected token.",
             {
-                "total": f"count({FAILING})\nor 0 * group(nomad_exporter_build_info)",
+                "total": f"count({FAILING}) or 0 * group(nomad_exporter_build_info)",
                 "{{reason}}": f"count by (reason) ({FAILING})",
             },
             is_coarse=True,

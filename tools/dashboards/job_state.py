@@ -7,25 +7,25 @@ from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.jobs.read.model import DeploymentStatus
 from tools.dashboards.board import Row
 from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
-from tools.dashboards.panels.tiles import problem_tile, tile
-from tools.dashboards.queries import CLUSTER, JOB, single, with_label
+from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
+from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, single, with_label
 from tools.dashboards.shared import jobs, needs, problems
 from tools.dashboards.shared.jobs import (
     CONDITIONS,
     JOB_COLUMNS,
-    OR_UNMONITORED,
     PROBLEMS,
     RANKS,
-    STATE,
     STATE_COLUMN,
-    UNMONITORED_REGIONS,
-    ranks,
+    UNKNOWN_JOBS,
+    UNLISTED_REGIONS,
+    in_condition,
 )
-from tools.dashboards.states import Color
+from tools.dashboards.states import Color, State, States, numbered
 
 # Counts of jobs
 
@@ -36,7 +36,8 @@ def count_tile(condition: Condition, description: str) -> Builder[Panel]:
     return problem_tile(
         state.text,
         description,
-        jobs.count_jobs(f"{ranks(PROBLEMS)} == {RANKS[condition]}"),
+        f"count({in_condition(condition)})",
+        evidence=jobs.EVIDENCE,
         gaps=jobs.GAPS,
         steps={BELOW: Color.GOOD, 1: state.color},
         needs=needs.JOBS,
@@ -44,7 +45,19 @@ def count_tile(condition: Condition, description: str) -> Builder[Panel]:
     )
 
 
-COUNT_UNMONITORED = f"count({UNMONITORED_REGIONS})\nor 0 * group(nomad_cluster_jobs)"
+WITHOUT_LEADER = f"max by ({CLUSTER}) (nomad_cluster_has_leader) == 0 unless on ({CLUSTER}) nomad_cluster_jobs"
+
+COVERAGE = {
+    State("Yes", Color.GOOD): "nomad_cluster_jobs",
+    State("No: checks are unknown", Color.NOTICE): jobs.UNKNOWN_CHECKS,
+    State("No: a request fails", Color.NOTICE): "nomad_cluster_jobs_incomplete",
+    State("No: some jobs are unread", Color.NOTICE): f"nomad_cluster_jobs unless on ({CLUSTER}) {jobs.ALL_READ}",
+    State("No: a region is not read", Color.WARNING): UNLISTED_REGIONS,
+    State("No: a region has no leader", Color.BAD): WITHOUT_LEADER,
+}
+"""Whether the jobs are read, from the best answer to the worst, each with the query that finds such regions."""
+
+COVERAGE_STATES: States = {state.text: state for state in COVERAGE}
 
 TILES = [
     count_tile(
@@ -56,25 +69,19 @@ TILES = [
     count_tile(Condition.DEGRADED, "Jobs that run, but lack allocations or have some that fail a service check."),
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),
     tile(
-        "Unknown",
-        "Jobs that are listed, but whose facts the exporter has not read.",
-        jobs.count_jobs(jobs.UNREAD),
-        needs=needs.JOBS,
-        width=3,
-    ),
-    tile(
         "OK",
         "Jobs without a known fault, including stopped jobs. Service checks count only where they are monitored.",
-        jobs.count_jobs(f"{STATE} == {RANKS[Condition.OK]}"),
+        f"count({in_condition(Condition.OK)}) or 0 * group({jobs.ALL_READ})",
         needs=needs.JOBS,
         width=3,
     ),
-    tile(
-        "Regions not monitored",
-        "The other panels say nothing about the jobs of these regions. The exporter's status page has the cause.",
-        COUNT_UNMONITORED,
-        steps=NONE_IS_GOOD,
-        width=6,
+    worst_tile(
+        "The exporter reads the jobs",
+        "If not, the other panels may miss problems, and the exporter's status page has the cause. "
+        "Namespaces that the exporter's token may not list are never seen.",
+        {f'"{state.text}"': f"{rank} * group({regions})" for rank, (state, regions) in enumerate(COVERAGE.items())},
+        COVERAGE_STATES,
+        width=9,
     ),
 ]
 
@@ -82,12 +89,23 @@ TILES = [
 
 ANY_IS_UNKNOWN: Steps = {BELOW: Color.GOOD, 1: Color.UNKNOWN}
 
+RANKED = numbered("nomad_job_state", "condition", CONDITIONS, only=Condition)
+
+UNKNOWN_REGIONS: Parts = {
+    "A row for each region whose jobs no exporter can list.": f"{RANKS[UNKNOWN_JOBS]} * {UNLISTED_REGIONS}"
+}
+
+CONDITION: Parts = {
+    "The worst view of each job.": single(f"max by ({JOB}, state) ({RANKED})", by=JOB),
+    **UNKNOWN_REGIONS,
+}
+
 ALL_JOBS = table(
     "State of all jobs",
-    "docs/jobs.md explains each state. Only services have a wanted count. Runs count under their parent. "
+    "The exporter's status page explains each state. Only services have a wanted count. Runs count under their parent. "
     "The last two columns count running allocations, and are empty unless the job has monitored service checks.",
     [
-        Value("Condition", f"{STATE}\n{OR_UNMONITORED}", states=CONDITIONS),
+        Value("Condition", CONDITION, states=CONDITIONS),
         *JOB_COLUMNS,
         STATE_COLUMN,
         Value("Running", jobs.allocations("running", merge="min")),
@@ -109,27 +127,41 @@ WITHOUT_READ_JOB = (
 )
 """The namespaces in which no exporter may read deployments."""
 
-DEPLOYMENT_ROWS = f"""{DEPLOYMENT} * on ({JOB}) group_left () {STATE}
-or {RANKS[jobs.NOT_MONITORED]} + {with_label(WITHOUT_READ_JOB, "status", "needs read-job")}
-{OR_UNMONITORED}"""
-"""The deployments with the condition of their job, and the places in which deployments would go unnoticed."""
+NEEDS_READ_JOB = "needs read-job"
+
+DEPLOYMENT_ROWS: Parts = {
+    "The deployments.": DEPLOYMENT,
+    "A row for each namespace whose deployments the token may not read.": with_label(
+        WITHOUT_READ_JOB, "status", NEEDS_READ_JOB
+    ),
+    "A row for each region whose jobs no exporter can list.": with_label(UNLISTED_REGIONS, "status", UNKNOWN_JOBS),
+}
+
+STATUS_COLORS = {
+    DeploymentStatus.FAILED: Color.BAD,
+    DeploymentStatus.ROLLED_BACK: Color.WARNING,
+    DeploymentStatus.AWAITING_PROMOTION: Color.NOTICE,
+    DeploymentStatus.PAUSED: Color.NOTICE,
+    NEEDS_READ_JOB: Color.UNKNOWN,
+    UNKNOWN_JOBS: Color.UNKNOWN,
+}
 
 DEPLOYMENTS = table(
     "Deployments",
-    "Deployments that are active, have failed or were rolled back. Condition is that of the job. "
-    "Healthy and Wanted count allocations.",
+    "Deployments that are active, have failed or were rolled back. Healthy and Wanted count allocations.",
     [
-        Value("Condition", DEPLOYMENT_ROWS, states=CONDITIONS),
         *JOB_COLUMNS,
-        Label("Status", "status", width=160),
+        Label("Status", "status", width=160, colors=STATUS_COLORS),
+        Value("", DEPLOYMENT_ROWS),
         Label("Version", "version", width=100),
         Value("Healthy", f"min by ({JOB}) (nomad_job_deployment_allocations_healthy)"),
         Value("Wanted", f"max by ({JOB}) (nomad_job_deployment_allocations_wanted)"),
     ],
-    sort=["Condition"],
+    order="status",
     all_clear=AllClear(
         "No deployment is active or has failed",
-        f"{jobs.EVIDENCE} unless on () (nomad_cluster_jobs_incomplete or {jobs.UNREAD})",
+        jobs.EVIDENCE,
+        {**jobs.NOT_ALL_READ, "a request about jobs has failed": "nomad_cluster_jobs_incomplete"},
     ),
     needs=needs.JOBS,
     height=6,
@@ -141,15 +173,24 @@ def time_column(title: str, seconds: str) -> Value:
     return Value(title, f"1000 * max by ({JOB}) ({seconds})", units.DateTimeFromNow)
 
 
+def periodic_jobs(condition: Condition, matcher: str) -> str:
+    """Return the rank of ``condition`` for the periodic jobs whose state has the ``matcher``."""
+    states = limited(f"nomad_job_state{{{matcher}}}", JOB, 'nomad_job_info{kind="periodic"}')
+    return f"{RANKS[condition]} * group by ({JOB}) ({states})"
+
+
+PERIODIC_CONDITION: Parts = {
+    "Periodic jobs that are not read.": periodic_jobs(Condition.UNKNOWN, 'condition="unknown"'),
+    "Periodic jobs without a fault.": periodic_jobs(Condition.OK, 'condition="ok"'),
+    "Periodic jobs with a fault.": periodic_jobs(Condition.FAULTY, 'condition!~"ok|unknown"'),
+    **UNKNOWN_REGIONS,
+}
+
 PERIODIC = table(
     "Periodic jobs",
     "The times are those at which the runs were launched. Next launch needs read-job, and is in the past if missed.",
     [
-        Value(
-            "Condition",
-            f'max by ({JOB}) {STATE}\nand on ({JOB}) nomad_job_info{{kind="periodic"}}\n{OR_UNMONITORED}',
-            states=CONDITIONS,
-        ),
+        Value("Condition", PERIODIC_CONDITION, states=CONDITIONS),
         *JOB_COLUMNS,
         time_column("Last success", 'nomad_job_periodic_last_result_timestamp_seconds{result="success"}'),
         time_column("Last failure", 'nomad_job_periodic_last_result_timestamp_seconds{result="failure"}'),
@@ -173,15 +214,17 @@ def total(expr: str) -> str:
 
 def count_over_time(condition: Condition) -> str:
     """Return the number of jobs with a problem, without reading the many series of the jobs that are well."""
-    return f"count({ranks(PROBLEMS)} == {RANKS[condition]})\nor 0 * group(nomad_cluster_jobs)"
+    return f"count({in_condition(condition)}) or 0 * group(nomad_cluster_jobs)"
 
 
-UNMONITORED_LINE = "regions not monitored"
+UNKNOWN_LINE = "regions with unknown jobs"
+
+COUNT_UNLISTED = f"count({UNLISTED_REGIONS}) or 0 * group(nomad_cluster_jobs)"
 
 GRAPHS = [
     graph(
         "Allocations of services",
-        "Running allocations against those that should run, without canaries. Only monitored regions count. "
+        "Running allocations against those that should run, without canaries. Only regions whose jobs are known count. "
         "An allocation that fails a service check counts as running.",
         {
             "running": total("nomad_job_allocations_running and nomad_job_allocations_wanted"),
@@ -193,8 +236,8 @@ GRAPHS = [
     graph(
         "Jobs with a problem",
         "Jobs by condition. If the problems end where a grey area begins, they may only be out of sight.",
-        {UNMONITORED_LINE: COUNT_UNMONITORED} | {condition: count_over_time(condition) for condition in PROBLEMS},
-        colors={UNMONITORED_LINE: Color.UNKNOWN} | {condition: CONDITIONS[condition].color for condition in PROBLEMS},
+        {UNKNOWN_LINE: COUNT_UNLISTED} | {condition: count_over_time(condition) for condition in PROBLEMS},
+        colors={UNKNOWN_LINE: Color.UNKNOWN} | {condition: CONDITIONS[condition].color for condition in PROBLEMS},
         is_coarse=True,
         needs=needs.JOBS,
     ),

@@ -13,7 +13,7 @@ from tools.dashboards.panels.frame import ANY_IS_BAD, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, graph, highest, ranking_graph
 from tools.dashboards.panels.tables import AllClear, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile
-from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, single, with_job
+from tools.dashboards.queries import CLUSTER, JOB, WHOLE_RANGE, Parts, single, with_job, with_job_name
 from tools.dashboards.shared import clusters, needs, tasks
 from tools.dashboards.shared.jobs import JOB_COLUMNS
 from tools.dashboards.states import Color
@@ -22,55 +22,64 @@ SCRAPED = 'namespace=~"$nomad_namespace", exported_job=~"($nomad_job)(/(dispatch
 RECORDED = 'nomad_namespace=~"$nomad_namespace", nomad_job=~"$nomad_job"'
 """The matchers of the selected jobs, for Nomad's series and for those of the rules."""
 
-LEADER = single("nomad_nomad_heartbeat_active and nomad_nomad_job_status_running", by=CLUSTER)
+LEADERS = "nomad_nomad_heartbeat_active and nomad_nomad_job_status_running"
+
+LEADER = single(LEADERS, by=CLUSTER)
 """The server whose job summary is current: a former leader serves its last one for a minute."""
 
-OR_NONE = "or 0 * group(nomad:telemetry_leader:info)"
-"""Shows 0 only if the rules are there and have data."""
+EVIDENCE = "nomad:telemetry_leader:info"
+"""Has series only if the rules are there and have data."""
 
-WITHOUT_TELEMETRY = f"{clusters.ALL_CLUSTERS} unless on ({CLUSTER}) {LEADER}"
+OR_NONE = f"or 0 * group({EVIDENCE})"
 
-EVIDENCE = f"nomad:telemetry_leader:info unless on () ({WITHOUT_TELEMETRY})"
-"""Has series only if the rules are there, and have data about every selected region."""
+GAPS = clusters.lacking(f"({LEADERS})", "a region has no telemetry of a leader")
+
+
+def of_leader(metric: str) -> str:
+    """Return the leader's series about the selected jobs that are above 0."""
+    return f"{metric}{{{SCRAPED}}} > 0 and on (job, instance) {LEADER}"
 
 
 def of_jobs(metric: str) -> str:
-    """Return a metric of the leader for each selected job."""
-    current = f"{metric}{{{SCRAPED}}}\nand on (job, instance) {LEADER}"
-    return f"sum by ({JOB}) ({with_job(current)})"
-
-
-def allocations(status: str) -> str:
-    """Return the allocations of each selected job that have this status."""
-    return of_jobs(f"nomad_nomad_job_summary_{status}")
+    """Return a metric of the leader for each selected job for which it is above 0."""
+    return f"sum by ({JOB}) ({with_job(of_leader(metric))})"
 
 
 def total_allocations(status: str) -> str:
     """Return the allocations of all selected jobs that have this status."""
     # Summing first is much cheaper than finding the leader and the name of each job at each step.
     by_server = f"sum by (job, instance) (nomad_nomad_job_summary_{status}{{{SCRAPED}}})"
-    return f"sum({by_server}\nand on (job, instance) {LEADER})"
+    return f"sum({by_server} and on (job, instance) {LEADER})"
 
 
-def recorded(record: str, *matchers: str) -> str:
-    """Return a record of the rules for each selected job. It has no zeros, so it costs less than the summary."""
-    return f"sum by ({JOB}) (nomad:{record}:count{{{', '.join((RECORDED, *matchers))}}})"
+def record(name: str, *matchers: str) -> str:
+    """Return the series of a record for the selected jobs. It has no zeros, so it costs less than the summary."""
+    return f"nomad:{name}:count{{{', '.join((*matchers, RECORDED))}}}"
 
 
-RUNNING, QUEUED, FAILED, COMPLETE = (
-    recorded("job_allocations", f'status="{status}"') for status in ("running", "queued", "failed", "complete")
-)
-PENDING, RESTARTING = recorded("job_pending"), recorded("task_restarting")
-
-FAILING = f"{recorded('job_failing')}\nor {FAILED}\nunless {RUNNING}\nunless {COMPLETE}"
-"""The failures of each failing job; also of a job that failed before the rules saw it."""
+def by_job(series: str) -> str:
+    """Return the sum for each job."""
+    return f"sum by ({JOB}) ({series})"
 
 
-def of_problems(expr: str) -> str:
-    """Return ``expr``, or else 0, for each job that needs attention."""
-    problems = f"({QUEUED}\nor {PENDING}\nor {RESTARTING}\nor {FAILING})"
-    return f"({expr})\nand {problems}\nor 0 * {problems}"
+def allocations(pattern: str) -> str:
+    """Return the recorded allocations whose status matches ``pattern``."""
+    return record("job_allocations", f'status=~"{pattern}"')
 
+
+QUEUED = of_leader("nomad_nomad_job_summary_queued")
+
+PENDING = by_job(record("job_pending"))
+
+FAILING = record("job_failing")
+
+NEVER_RAN = f"{allocations('failed')} unless on ({JOB}) {allocations('running|complete')}"
+"""The failures of the jobs that may have failed before the rules saw them."""
+
+FAILURES: Parts = {
+    "Failures of jobs that have not recovered.": by_job(FAILING),
+    "Failures of jobs that have only failed.": by_job(NEVER_RAN),
+}
 
 TELEMETRY = Row(
     "Nomad's own telemetry",
@@ -78,22 +87,24 @@ TELEMETRY = Row(
         problem_tile(
             "Jobs without a place",
             "Jobs with queued allocations: no client has room for them, or none meets their constraints.",
-            f"sum({allocations('queued')} > bool 0)",
-            gaps=WITHOUT_TELEMETRY,
+            f"count(group by ({CLUSTER}, namespace, nomad_job) ({with_job_name(QUEUED)}))",
+            evidence=total_allocations("queued"),
+            gaps=GAPS,
             needs=needs.LEADER_TELEMETRY,
         ),
         problem_tile(
             "Jobs not starting",
             "Jobs whose allocations have been pending on a client for ten minutes.",
-            f"count({PENDING})\n{OR_NONE}",
-            gaps=WITHOUT_TELEMETRY,
+            f"count({PENDING}) {OR_NONE}",
+            gaps=GAPS,
             needs=needs.LEADER_RULES,
         ),
         problem_tile(
             "Failing jobs",
             "Jobs whose allocations failed, and that have not recovered yet.",
-            f"count({FAILING})\n{OR_NONE}",
-            gaps=WITHOUT_TELEMETRY,
+            f"count({by_job(f'{FAILING} or {NEVER_RAN}')})",
+            evidence=EVIDENCE,
+            gaps=GAPS,
             steps=ANY_IS_BAD,
             needs=needs.LEADER_RULES,
         ),
@@ -107,7 +118,7 @@ TELEMETRY = Row(
         tile(
             "Without telemetry",
             "Regions that have no leader, or whose leader Prometheus does not scrape. The panels below leave them out.",
-            f"sum(0 * group by ({CLUSTER}) ({LEADER}) or {clusters.ALL_CLUSTERS})",
+            f"sum(0 * group by ({CLUSTER}) ({LEADERS}) or {clusters.ALL_CLUSTERS})",
             steps=NONE_IS_GOOD,
         ),
         table(
@@ -115,23 +126,15 @@ TELEMETRY = Row(
             "If a job is queued and lacks neither CPU nor memory, `nomad job status` names the cause.",
             [
                 *JOB_COLUMNS,
-                Value("Running", of_problems(RUNNING)),
-                Value("Queued", of_problems(QUEUED), steps=NONE_IS_GOOD),
-                Value("Pending", of_problems(PENDING), steps=NONE_IS_GOOD),
-                Value("Failures", of_problems(FAILING), steps=NONE_IS_GOOD),
-                Value("Restarts", of_problems(RESTARTING), steps=NONE_IS_GOOD),
-                # For a system job, Nomad can count below 0.
-                Value(
-                    "Lacking CPU", of_problems(f"1e6 * {of_jobs('nomad_nomad_blocked_evals_job_cpu')} > 0"), units.Hertz
-                ),
-                Value(
-                    "Lacking memory",
-                    of_problems(f"{of_jobs('nomad_nomad_blocked_evals_job_memory')} > 0"),
-                    units.Mebibytes,
-                ),
+                Value("Queued", by_job(allocations("queued")), steps=NONE_IS_GOOD),
+                Value("Pending", PENDING, steps=NONE_IS_GOOD),
+                Value("Failures", FAILURES, steps=NONE_IS_GOOD),
+                Value("Restarts", by_job(record("task_restarting")), steps=NONE_IS_GOOD),
+                Value("Lacking CPU", f"1e6 * {of_jobs('nomad_nomad_blocked_evals_job_cpu')}", units.Hertz),
+                Value("Lacking memory", of_jobs("nomad_nomad_blocked_evals_job_memory"), units.Mebibytes),
             ],
             sort=["Failures", "Queued", "Restarts"],
-            all_clear=AllClear("The telemetry shows no such job", EVIDENCE),
+            all_clear=AllClear("The telemetry shows no such job", EVIDENCE, GAPS),
             needs=needs.LEADER_RULES,
         ),
     ],
@@ -163,7 +166,7 @@ ALLOCATIONS = Row(
             "Failed allocations",
             f"Failures in the hour before each time, in total and for the {MAX_LINES} jobs with the most.",
             {
-                "total": f"sum({failures('[1h]')})\n{OR_NONE}",
+                "total": f"sum({failures('[1h]')}) {OR_NONE}",
                 NAME: highest(failures("[1h]"), failures(WHOLE_RANGE), JOB),
             },
             needs=needs.LEADER_RULES,

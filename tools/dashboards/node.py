@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
+from nomad_exporter.nodes.judge.conditions import NodeCondition
 from tools.dashboards.board import RESTARTS, Board, Row
 from tools.dashboards.links import row_link
-from tools.dashboards.panels.frame import BELOW, NO_DATA, NONE_IS_GOOD
+from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD
 from tools.dashboards.panels.graphs import MAX_LINES, highest, ranking_graph
 from tools.dashboards.panels.tables import Label, Value, table
-from tools.dashboards.panels.tiles import problem_tile, tile
-from tools.dashboards.queries import AGENT, WHOLE_RANGE, single
+from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
+from tools.dashboards.queries import AGENT, WHOLE_RANGE, Parts, limited, single
 from tools.dashboards.shared import needs, tasks
+from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
-from tools.dashboards.states import STEP, Color, State, States
+from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, STEP, Color, State, States
 
 # The used shares at which the rules alert.
 MEMORY_LIMIT = 0.95
@@ -22,8 +24,8 @@ DISK_LIMIT = 0.9
 
 def of_nodes(expr: str, aggregation: str = "max") -> str:
     """Return one value for each node, from its current series: those of its former status stay for a minute."""
-    current = f"and on ({AGENT}, node_status, node_scheduling_eligibility) {single('nomad_client_uptime')}"
-    return f"{aggregation} by ({AGENT}) (({expr})\n{current})"
+    current = limited(expr, f"{AGENT}, node_status, node_scheduling_eligibility", single("nomad_client_uptime"))
+    return f"{aggregation} by ({AGENT}) ({current})"
 
 
 def allocated(resource: str) -> str:
@@ -49,13 +51,48 @@ DISK = of_nodes(f"({INODES_PERCENT} > {SPACE_PERCENT} or {SPACE_PERCENT}) / 100"
 MEMORY_STEPS = {BELOW: Color.GOOD, MEMORY_LIMIT: Color.BAD}
 DISK_STEPS = {BELOW: Color.GOOD, DISK_LIMIT: Color.BAD}
 
-MACHINE_STATES: States = {"ok": State("OK", Color.GOOD), "unknown": NO_DATA, "full": State("Full", Color.BAD)}
+MACHINE_STATES: States = {
+    "ok": State("OK", Color.GOOD),
+    "unknown": State("No telemetry", Color.UNKNOWN),
+    NodeCondition.DISCONNECTED: NODE_CONDITIONS[NodeCondition.DISCONNECTED],
+    "full": State("Full", Color.BAD),
+    "not_live": AGENT_STATES["not_live"],
+    NodeCondition.LOST: NODE_CONDITIONS[NodeCondition.LOST],
+}
 
-MACHINE_STATE = f"""2 * group by ({AGENT}) ({MEMORY} >= {MEMORY_LIMIT} or {DISK} >= {DISK_LIMIT})
-or 0 * group by ({AGENT}) ({AVAILABLE_BYTES} and on ({AGENT}) {SPACE_PERCENT})
-or group by ({AGENT}) (nomad_client_uptime)
-or {tasks.MONITORED_CLIENTS}"""
-"""One of ``MACHINE_STATES`` for each client. A machine is OK only if its memory and its disks are measured."""
+MEASURED = f"{AVAILABLE_BYTES} and on ({AGENT}) {SPACE_PERCENT}"
+
+SILENT = f"{of_clients(f'max by ({AGENT}) (nomad_agent_live) == 0')} unless on ({AGENT}) nomad_node_condition"
+"""The clients that do not respond, and that the servers do not list. Without a leader, no node is known as lost."""
+
+
+def in_condition(condition: NodeCondition) -> str:
+    """Return the nodes that are down in this way, unless another exporter knows better."""
+    return (
+        f'nomad_node_condition{{condition="{condition}"}} '
+        f'unless on ({AGENT}) nomad_node_condition{{condition=~"ready|drained|replaced"}}'
+    )
+
+
+FINDINGS = (
+    ("ok", "its memory and its disks are measured", MEASURED),
+    ("unknown", "its telemetry lacks them", f"nomad_client_uptime unless on ({AGENT}) ({MEASURED})"),
+    ("unknown", "a monitored client is not scraped", tasks.WITHOUT_TELEMETRY),
+    ("full", "it has nearly no memory left", f"{MEMORY} >= {MEMORY_LIMIT}"),
+    ("full", "a disk has nearly no space left", of_nodes(f"{SPACE_PERCENT} >= {100 * DISK_LIMIT:g}")),
+    ("full", "a disk has nearly no inodes left", of_nodes(f"{INODES_PERCENT} >= {100 * DISK_LIMIT:g}")),
+    ("not_live", "its agent does not respond, and its node is not known", SILENT),
+    (NodeCondition.DISCONNECTED, "the servers wait for it", in_condition(NodeCondition.DISCONNECTED)),
+    (NodeCondition.LOST, "it is down, and was neither drained nor replaced", in_condition(NodeCondition.LOST)),
+)
+"""A state of a machine, when it applies, and the query that finds such machines."""
+
+MACHINE_STATE: Parts = {
+    f'A machine is "{MACHINE_STATES[state].text}" if {cause}.': (
+        f"{list(MACHINE_STATES).index(state)} * group by ({AGENT}) ({machines})"
+    )
+    for state, cause, machines in FINDINGS
+}
 
 CLIENT_LINK = row_link("Show the client", "client", nomad_cluster="Cluster", client="Node")
 NODE_LINK = row_link("Show only this node", "node", nomad_cluster="Cluster", client="Node")
@@ -63,17 +100,17 @@ NODE_LINK = row_link("Show only this node", "node", nomad_cluster="Cluster", cli
 NOW = Row(
     "",
     [
-        tile(
-            "Without telemetry",
-            "Clients that are down, are not scraped, or lack publish_node_metrics. The other tiles leave them out.",
-            f"sum(0 * group by ({AGENT}) (nomad_client_uptime) or {tasks.MONITORED_CLIENTS})",
-            steps=NONE_IS_GOOD,
+        worst_tile(
+            "Worst machine",
+            "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
+            MACHINE_STATE,
+            MACHINE_STATES,
         ),
         problem_tile(
             "Pending allocations",
             "Allocations that are placed here and do not run: they download, wait for a template, or restart.",
             f"sum({PENDING})",
-            gaps=tasks.WITHOUT_TELEMETRY,
+            gaps=tasks.GAPS,
             needs=needs.NODE_TELEMETRY,
         ),
         tasks.restarting_tasks(),
@@ -132,7 +169,7 @@ def fullest_memories() -> str:
     """Return the highest used share of the memory in each step, for the nodes that used most."""
     least_left = f"min_over_time({AVAILABLE_BYTES}{WHOLE_RANGE}) / last_over_time({TOTAL_BYTES}{WHOLE_RANGE})"
     available = highest(f"min_over_time({AVAILABLE_BYTES}[{STEP}])", f"-min by ({AGENT}) ({least_left})", AGENT)
-    return f"1 - min by ({AGENT}) (({available})\n/ last_over_time({TOTAL_BYTES}[{STEP}]))"
+    return f"1 - min by ({AGENT}) (({available}) / last_over_time({TOTAL_BYTES}[{STEP}]))"
 
 
 def fullest_disks() -> str:

@@ -7,13 +7,13 @@ of a pair of exporters are merged by ``max`` or ``min`` before anything is count
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Mapping, Sequence
 
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
 from tools.catalogue import FAMILIES
+from tools.dashboards.layout import has_operator, lay_out
 
 CLUSTER = "nomad_cluster, nomad_region"
 AGENT = "nomad_cluster, agent"
@@ -60,7 +60,7 @@ _NAMES = frozenset({family.name for family in FAMILIES})
 
 
 def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
-    """Return ``expr`` with the matchers of the variables in each selector.
+    """Return ``expr`` with the matchers of the variables in each selector, behind its own matchers.
 
     ``role`` is the name of the dashboard's variable for agents, if there is one. ``has_jobs`` is whether the dashboard
     has the variables for Nomad jobs. Raise KeyError if the exporter lacks a metric.
@@ -68,9 +68,19 @@ def select(expr: str, *, role: str = "", has_jobs: bool = False) -> str:
 
     def add_matchers(found: re.Match[str]) -> str:
         name, own = found.groups()
-        return f"{name}{{{', '.join((*_matchers(name, role, has_jobs), *([own] if own else ())))}}}"
+        matchers = [own] if own else []
+        matchers += _matchers(name, role, has_jobs)
+        return f"{name}{{{', '.join(matchers)}}}"
 
     return _SELECTOR.sub(add_matchers, expr)
+
+
+def finish(query: str, *, role: str = "", has_jobs: bool = False) -> str:
+    """Return a query as Grafana stores it: below its comment, on several lines, and as ``select`` returns it."""
+    lines = query.splitlines()
+    comments = [line for line in lines if line.startswith("#")]
+    expr = " ".join(line for line in lines if line not in comments)
+    return "\n".join([*comments, select(lay_out(expr, _SELECTOR), role=role, has_jobs=has_jobs)])
 
 
 def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
@@ -86,9 +96,33 @@ def _matchers(name: str, role: str, has_jobs: bool) -> tuple[str, ...]:
         return _PROBLEM_OF_SELECTED_JOB if has_jobs else _PROBLEM
     if name.startswith("nomad_job_"):
         return _SELECTED_JOB if has_jobs else _CLUSTER_AND_REGION
-    if name.startswith(("nomad_cluster_", "nomad_node_")):
+    if name.startswith("nomad_cluster_"):
         return _CLUSTER_AND_REGION
+    if name.startswith("nomad_node_"):
+        return (*_CLUSTER_AND_REGION, *selected_agent)
     return (*CLUSTER_NAME, *selected_agent)
+
+
+Parts = Mapping[str, str]
+"""Short queries that Grafana combines into one value, each by the comment that explains it to a user."""
+
+
+def commented(parts: Parts) -> list[str]:
+    """Return each query below its comment."""
+    return [f"# {comment}\n{expr}" for comment, expr in parts.items()]
+
+
+def one_of(label: str, values: Sequence[str]) -> str:
+    """Return a matcher for any of the values, which are plain words."""
+    operator = "=" if len(values) == 1 else "=~"
+    return f'{label}{operator}"{"|".join(values)}"'
+
+
+def limited(expr: str, by: str, others: str) -> str:
+    """Return the series of ``expr`` whose labels ``by`` are those of a series of ``others``."""
+    left = f"({expr})" if has_operator(expr, "or") else expr
+    right = f"({others})" if has_operator(others, "or", "and", "unless") else others
+    return f"{left} and on ({by}) {right}"
 
 
 def single(expr: str, by: str = AGENT) -> str:
@@ -96,10 +130,14 @@ def single(expr: str, by: str = AGENT) -> str:
     return f"topk by ({by}) (1, {expr})"
 
 
+def with_job_name(expr: str) -> str:
+    """Return Nomad's series with the label ``nomad_job``; a periodic or dispatched job has the name of its parent."""
+    return with_copy(expr, "nomad_job", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?")
+
+
 def with_job(expr: str) -> str:
-    """Return Nomad's series with the labels of the rules; a periodic or dispatched job has the name of its parent."""
-    named = f'label_replace({expr},\n"nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?")'
-    return f'label_replace({named}, "nomad_namespace", "$1", "namespace", "(.+)")'
+    """Return Nomad's series with the labels by which the rules identify a job."""
+    return with_copy(with_job_name(expr), "nomad_namespace", "namespace")
 
 
 def with_label(expr: str, label: str, text: str) -> str:
@@ -107,23 +145,11 @@ def with_label(expr: str, label: str, text: str) -> str:
     return f'label_replace({expr}, "{label}", "{text}", "", "")'
 
 
-class Case(NamedTuple):
-    """A text for the series whose label ``source`` matches ``pattern``. In the text, ``$1`` is the matched value."""
-
-    source: str
-    pattern: str
-    text: str = "$1"
+def with_copy(expr: str, label: str, source: str, pattern: str = "(.+)") -> str:
+    """Return ``expr`` with the text of ``source`` in ``label``, or with the group of ``pattern`` if that matches."""
+    return f'label_replace({expr}, "{label}", "$1", "{source}", "{pattern}")'
 
 
-def with_cases(expr: str, label: str, cases: Iterable[Case]) -> str:
-    """Return ``expr`` with the text of the last case that applies to each series in ``label``."""
-    for case in cases:
-        expr = f'label_replace({expr},\n"{label}", "{case.text}", "{case.source}", "({case.pattern})")'
-    return expr
-
-
-def with_subject(expr: str, default: str) -> str:
-    """Return alerts or problems with their job, their agent or else their label ``default`` in ``subject``."""
-    with_path = f'label_join({expr},\n"job_path", "/", "nomad_namespace", "nomad_job")'
-    cases = (Case(default, ".+"), Case("agent", ".+"), Case("member", ".+"), Case("job_path", ".+/.+"))
-    return with_cases(with_path, "subject", cases)
+def with_job_path(expr: str, label: str) -> str:
+    """Return ``expr`` with the namespace and the name of its job in a label."""
+    return f'label_join({expr}, "{label}", "/", "nomad_namespace", "nomad_job")'

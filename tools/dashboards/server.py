@@ -25,7 +25,7 @@ def transitions(metric: str) -> dict[str, str]:
     """Return a line for each kind of transition that happened, and their total, which is 0 while nothing happens."""
     changes = of_servers(f"max by ({AGENT}, from, to) (round(increase({metric}[{STEP}]))) > 0")
     return {
-        "total": f"sum({changes})\nor 0 * group({of_servers('nomad_agent_raft_term')})",
+        "total": f"sum({changes}) or 0 * group({of_servers('nomad_agent_raft_term')})",
         "{{agent}}: {{from}} to {{to}}": changes,
     }
 
@@ -45,7 +45,7 @@ NOW = Row(
     [
         table(
             "Servers",
-            "docs/troubleshooting.md has the meaning of each reason. Safe to stop holds for one server at a time, and "
+            "The exporter's status page explains each reason. Safe to stop holds for one server at a time, and "
             "is as old as the last scrape. Run `nomad-exporter check quorum` before you stop a server.",
             [
                 Value("State", of_servers(agents.AGENT_STATE), states=AGENT_STATES),

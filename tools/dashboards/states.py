@@ -13,6 +13,7 @@ from enum import StrEnum
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
 from nomad_exporter.verdicts.cluster import ClusterStatus
+from tools.dashboards.queries import with_label
 
 
 class Color(StrEnum):
@@ -95,21 +96,24 @@ STEP = "$__rate_interval"
 """At least four scrapes, so that no short state is missed and one failed scrape leaves no gap."""
 
 
-def current_state(metric: str, states: States, by: str, label: str = "state", where: str = "") -> str:
-    """Return the current state in ``metric``, which is 1 for one value of ``label``; ``where`` limits the series.
+def numbered(series: str, label: str, states: States, only: Iterable[str] = ()) -> str:
+    """Return ``series``, whose value is 1, with the number of the state in ``label``.
 
-    The state ``unknown`` counts only if no exporter has another, wherever it is in ``states``.
+    With ``only``, the series of other states are left out.
     """
-    found = {state: f'({metric}{{{label}="{state}"}} == 1) * {number}' for number, state in enumerate(states)}
-    unknown = found.pop("unknown", "")
-    known = f"min by ({by}) ({_lines(_any(found.values()), where)})"
-    return f"{known}\nor min by ({by}) ({_lines(unknown, where)})" if unknown else known
+    numbers = [with_label(f"vector({list(states).index(state)})", label, state) for state in only or states]
+    return f"{series} * on ({label}) group_left () ({' or '.join(numbers)})"
+
+
+def current_state(series: str, states: States, by: str, label: str = "state", only: Iterable[str] = ()) -> str:
+    """Return the best state that any exporter reports. ``series`` are those of the current states."""
+    return f"min by ({by}) ({numbered(series, label, states, only)})"
 
 
 def worst_state(metric: str, states: States, by: str) -> str:
     """Return the worst state of ``metric`` in each step of a graph."""
-    found = (f'(max_over_time({metric}{{state="{state}"}}[{STEP}]) == 1) * {n}' for n, state in enumerate(states))
-    return f"min by ({by}) (max by (job, instance, {by}) ({_lines(_any(found))}))"
+    seen = numbered(f"(max_over_time({metric}[{STEP}]) == 1)", "state", states)
+    return f"min by ({by}) (max by (job, instance, {by}) ({seen}))"
 
 
 def current_agent_state(by: str) -> str:
@@ -126,13 +130,4 @@ def _agent_state(by: str, live: str, ready: str) -> str:
     number = f"3 - max by ({by}) ({live} + {ready})"
     # A server that does not answer claims nothing: it has no sample of nomad_agent_leader.
     leader = f"0 * group by ({by}) (nomad_agent_leader == 1 and {ready} == 1)"
-    return f"({_lines(_any([leader, number]))})"
-
-
-def _any(series: Iterable[str]) -> str:
-    return "\n  or ".join(series)
-
-
-def _lines(*parts: str) -> str:
-    """Return the parts of an expression on lines of their own, for readers of the dashboard."""
-    return "".join(f"\n  {part}" for part in parts if part) + "\n"
+    return f"{leader} or {number}"

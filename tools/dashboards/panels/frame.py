@@ -11,6 +11,8 @@ from grafana_foundation_sdk.builders.stat import Panel as Stat
 from grafana_foundation_sdk.builders.statetimeline import Panel as StateTimeline
 from grafana_foundation_sdk.builders.table import Panel as Table
 from grafana_foundation_sdk.builders.timeseries import Panel as TimeSeries
+from grafana_foundation_sdk.cog.builder import Builder
+from grafana_foundation_sdk.cog.variants import Dataquery
 from grafana_foundation_sdk.models import common
 from grafana_foundation_sdk.models.dashboard import (
     DashboardSpecialValueMapOptions,
@@ -22,6 +24,7 @@ from grafana_foundation_sdk.models.dashboard import (
     ValueMapping,
     ValueMappingResult,
 )
+from grafana_foundation_sdk.models.prometheus import PromQueryFormat
 
 from tools.dashboards.states import Color, State, States
 
@@ -41,8 +44,8 @@ ANY_IS_BAD: Steps = {BELOW: Color.GOOD, 1: Color.BAD}
 NO_DATA = State("No data", Color.UNKNOWN)
 """What every panel shows if its queries return nothing. An empty result never proves that all is well."""
 
-PARTLY_UNKNOWN = State("Partly unknown", Color.UNKNOWN)
-"""What a panel shows if it has found no problem, but a part of the selection has no data."""
+UNKNOWN = State("Unknown", Color.UNKNOWN)
+"""What a tile shows if it has found no problem, but a part of the selection has no data, or all of it."""
 
 NOT_EXPORTED = State("Not exported", Color.UNKNOWN)
 """What a tile shows if a setting of the exporter leaves out series that the tile needs."""
@@ -75,6 +78,12 @@ def targets(queries: Queries) -> list[prometheus.Dataquery]:
         prometheus.Dataquery().expr(expr).ref_id(letter).legend_format(name)
         for letter, (name, expr) in lettered(by_name(queries).items())
     ]
+
+
+def table_targets(queries: Iterable[str]) -> list[Builder[Dataquery]]:
+    """Return queries of the present whose results are tables."""
+    stored = (prometheus.Dataquery().expr(expr).ref_id(letter) for letter, expr in lettered(queries))
+    return [target.instant().format(PromQueryFormat.TABLE) for target in stored]
 
 
 def lettered(items: Iterable[T]) -> list[tuple[str, T]]:

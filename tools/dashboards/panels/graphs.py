@@ -14,7 +14,7 @@ from grafana_foundation_sdk.models.dashboard import DynamicConfigValue, FieldCol
 from tools.dashboards.minimal import NOTE
 from tools.dashboards.panels import frame
 from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, Queries
-from tools.dashboards.queries import AGENT
+from tools.dashboards.queries import AGENT, limited
 from tools.dashboards.states import Color, States
 
 MAX_LINES = 10
@@ -127,7 +127,7 @@ def highest(expr: str, ranking: str, by: str) -> str:
 
     ``ranking`` must read ``WHOLE_RANGE``. A ranking at each step would add a line for every series that was ever high.
     """
-    return f"({expr})\nand on ({by}) topk({MAX_LINES}, {ranking})"
+    return limited(expr, by, f"topk({MAX_LINES}, {ranking})")
 
 
 def timeline(

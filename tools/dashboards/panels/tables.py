@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from string import ascii_uppercase
 
 from grafana_foundation_sdk.builders import common as parts
-from grafana_foundation_sdk.builders import prometheus
 from grafana_foundation_sdk.builders.table import Panel as Table
 from grafana_foundation_sdk.models import common, units
-from grafana_foundation_sdk.models.dashboard import DataTransformerConfig, DynamicConfigValue
-from grafana_foundation_sdk.models.prometheus import PromQueryFormat
+from grafana_foundation_sdk.models.dashboard import DataTransformerConfig, DynamicConfigValue, MatcherConfig
 
 from tools.dashboards.links import Link
-from tools.dashboards.panels import frame
-from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, NO_DATA, PARTLY_UNKNOWN, Steps
-from tools.dashboards.queries import with_label
+from tools.dashboards.panels import frame, joining
+from tools.dashboards.panels.frame import BELOW, EXACT, FULL_WIDTH, NEEDS_EXPORTER, NO_DATA, Steps
+from tools.dashboards.queries import Parts, commented, limited
 from tools.dashboards.states import Color, State, States
 
 _EMPTY_CELL = State("–", Color.NONE)
@@ -31,8 +30,16 @@ _WRAPPED = {
 }
 _HIDDEN = {"custom.hidden": True, "custom.hideFrom.viz": True}
 
-_SUMMARY_VALUE = -1
-"""The value of the row that stands in for an empty table. It is shown as an empty cell."""
+_SUMMARY = "Summary"
+"""The column that says why a table has no rows. It has the highest value of its row, and is hidden beside any other."""
+
+# The values of that column. No other column has values below the limit.
+_SUMMARY_LIMIT = -100
+_GAP = -101
+_ALL_CLEAR = -102
+_NO_DATA = -103
+
+PARTLY_UNKNOWN = State("None found, but data is missing", Color.UNKNOWN)
 
 _SINCE_POINTS = 200
 """How many moments the column "Since" checks. In a range of three hours, they are about a minute apart."""
@@ -83,10 +90,13 @@ class Hidden:
 
 @dataclass(frozen=True, slots=True)
 class Value:
-    """A column with the values of a query. Without a ``title``, the query only contributes the labels of its series."""
+    """A column with the values of a query, or with the highest value of several queries.
+
+    Without a ``title``, the query only contributes the labels of its series.
+    """
 
     title: str
-    expr: str
+    expr: str | Parts
     unit: str = EXACT
     steps: Steps | None = None
     states: States | None = None
@@ -100,12 +110,12 @@ Column = Label | Sentences | Hidden | Value
 class AllClear:
     """What a table says if it has no row, and the query that must return a series to prove the ``text``.
 
-    While the query ``gaps`` returns a series, the table says ``PARTLY_UNKNOWN`` instead.
+    While any of the ``gaps`` returns a series, the table says ``PARTLY_UNKNOWN`` instead.
     """
 
     text: str
     evidence: str
-    gaps: str = ""
+    gaps: Parts = field(default_factory=dict)
 
 
 def table(
@@ -121,24 +131,19 @@ def table(
 ) -> Table:
     """Return a table in which series with equal labels are one row.
 
-    The first ``Value`` must have a series for every row, and no negative values. If it has no series, the table shows
-    the green ``all_clear`` or a grey ``NO_DATA``. ``sort`` has titles of columns, whose highest values come first.
-    For an order that no column shows, ``order`` names a label by which the rows are sorted alphabetically.
+    Without rows, the table shows the green ``all_clear`` or a grey ``NO_DATA``. ``sort`` has titles of columns, whose
+    highest values come first. ``order`` instead names a label by which the rows are sorted alphabetically, and keeps
+    rows with the same text in the order of their queries.
     """
-    first, *others = (column for column in columns if isinstance(column, Value))
-    summary = _summary_column(all_clear)
-    queries = [_or_summary(first.expr, summary.name, all_clear), *(column.expr for column in others)]
-    panel = _text_table(queries).with_transformation(DataTransformerConfig("merge", options={}))
-    fields: list[Column] = [summary, *columns]
-    if order:
-        panel.with_transformation(DataTransformerConfig("sortBy", options={"sort": [{"field": order}]}))
-        fields.append(Label("", order))
-    panel.with_transformation(DataTransformerConfig("organize", options=_organize(fields)))
+    summary = commented(_summary_queries(all_clear))
+    panel = _text_table([*(query for column in columns for query in _queries(column)), *summary])
+    panel.transformations(_transformations(columns, len(summary), order))
     panel.sort_by([parts.TableSortByFieldState().display_name(name).desc(desc=True) for name in sort])
     panel.max_data_points(_SINCE_POINTS)
-    for column in (summary, *_widened(columns)):
+    for column in _widened(columns):
         if column.title:
-            panel.override_by_name(column.title, _properties(_column_options(column, is_first=column is first)))
+            panel.override_by_name(column.title, _properties(_column_options(column)))
+    _show_summary(panel, all_clear)
     return frame.framed(panel, title, description, needs, FULL_WIDTH, height)
 
 
@@ -148,7 +153,7 @@ def since(without_problem: str, by: str, rows: str) -> Value:
     ``by`` are the labels that identify a row. The cell is empty if the selected time has no such moment.
     """
     seconds = f"max by ({by}) (max_over_time((time() * ({without_problem}))[$__range:$__interval]) > 0)"
-    return Value("Since", f"1000 * {seconds}\nand on ({by}) ({rows})", units.DateTimeFromNow)
+    return Value("Since", limited(f"1000 * {seconds}", by, rows), units.DateTimeFromNow)
 
 
 def matrix(title: str, description: str, expr: str, row: Label, column: str, states: States, *, needs: str) -> Table:
@@ -166,10 +171,9 @@ def matrix(title: str, description: str, expr: str, row: Label, column: str, sta
 
 def _text_table(queries: Sequence[str]) -> Table:
     """Return a table whose cells are plain text until an override says otherwise."""
-    targets = [prometheus.Dataquery().expr(expr).ref_id(letter) for letter, expr in frame.lettered(queries)]
     return (
         Table()
-        .targets([target.instant().format(PromQueryFormat.TABLE) for target in targets])
+        .targets(frame.table_targets(queries))
         # With any other unit, or with none, a job named 007 would be shown and linked as "7".
         .unit(units.String)
         .cell_options(common.TableAutoCellOptions())
@@ -183,50 +187,66 @@ def _text_table(queries: Sequence[str]) -> Table:
 # and does not appear at all in a table of several queries.
 
 
-def _summary_column(all_clear: AllClear | None) -> Label:
-    colors = {NO_DATA.text: NO_DATA.color}
-    if all_clear:
-        colors[all_clear.text] = Color.GOOD
-    if all_clear and all_clear.gaps:
-        colors[PARTLY_UNKNOWN.text] = PARTLY_UNKNOWN.color
-    return Label("Summary", "summary", colors=colors)
+def _summary_queries(all_clear: AllClear | None) -> Parts:
+    no_data = f"vector({_NO_DATA})"
+    if not all_clear:
+        return {f'A table without rows says "{NO_DATA.text}".': no_data}
+    comment = f'A table without rows says "{all_clear.text}", or else "{NO_DATA.text}".'
+    queries = {comment: f"{_ALL_CLEAR} * group({all_clear.evidence}) or {no_data}"}
+    for cause, expr in all_clear.gaps.items():
+        queries[f"A table without rows says that data is missing if {cause}."] = f"{_GAP} * group({expr})"
+    return queries
 
 
-def _or_summary(rows: str, label: str, all_clear: AllClear | None) -> str:
-    """Return ``rows``, or else one series whose ``label`` says why there are no rows."""
-    alternatives = [rows]
-    if all_clear and all_clear.gaps:
-        with_gaps = f"group({all_clear.evidence})\nand on () ({all_clear.gaps})"
-        alternatives.append(with_label(f"{_SUMMARY_VALUE} * {with_gaps}", label, PARTLY_UNKNOWN.text))
+def _show_summary(panel: Table, all_clear: AllClear | None) -> None:
+    shown = {str(_NO_DATA): NO_DATA}
     if all_clear:
-        alternatives.append(with_label(f"{_SUMMARY_VALUE} * group({all_clear.evidence})", label, all_clear.text))
-    alternatives.append(with_label(f"vector({_SUMMARY_VALUE})", label, NO_DATA.text))
-    return "\nor on () ".join(alternatives)
+        shown[str(_ALL_CLEAR)] = State(all_clear.text, Color.GOOD)
+        shown[str(_GAP)] = PARTLY_UNKNOWN
+    panel.override_by_name(_SUMMARY, _properties({**_color_options(shown), "custom.align": "left", **_HIDDEN}))
+    without_rows = MatcherConfig("byValue", options={"reducer": "max", "op": "lt", "value": _SUMMARY_LIMIT})
+    panel.with_override(without_rows, _properties(dict.fromkeys(_HIDDEN, False)))
 
 
 # Columns.
 
 
-def _organize(columns: Sequence[Column]) -> dict[str, object]:
-    """Return the titles, the order and the hidden fields of a table."""
-    values = [column for column in columns if isinstance(column, Value)]
-    value_names = (f"Value #{letter}" if len(values) > 1 else "Value" for letter, _ in frame.lettered(values))
-    titles = {next(value_names) if isinstance(column, Value) else column.name: column.title for column in columns}
-    shown = {name: title for name, title in titles.items() if title}
-    hidden = ["Time", *(name for name in titles if name not in shown)]
-    return {
-        "renameByName": shown,
-        "indexByName": {name: position for position, name in enumerate(shown)},
-        "excludeByName": dict.fromkeys(hidden, True),
-    }
+def _queries(column: Column) -> list[str]:
+    if not isinstance(column, Value):
+        return []
+    return [column.expr] if isinstance(column.expr, str) else commented(column.expr)
 
 
-def _column_options(column: Column, *, is_first: bool) -> Mapping[str, object]:
+def _transformations(columns: Sequence[Column], summary_queries: int, order: str) -> list[DataTransformerConfig]:
+    """Return the steps from the queries to the columns. The queries of the summary follow those of the columns."""
+    letters = iter(ascii_uppercase)
+    rows: list[str] = []
+    additions = []
+    for column in columns:
+        own = [next(letters) for _ in _queries(column)]
+        rows += own
+        if own and column.title:
+            additions.append(joining.add_highest(column.title, [*map(joining.row_field, own)]))
+    summary = [next(letters) for _ in range(summary_queries)]
+    all_values = [*map(joining.row_field, rows), *map(joining.summary_field, summary)]
+
+    titles = {_SUMMARY: _SUMMARY}
+    titles |= {each.title if isinstance(each, Value) else each.name: each.title for each in columns if each.title}
+    return [
+        *joining.join((column.name for column in columns if not isinstance(column, Value)), rows, summary),
+        *additions,
+        joining.add_highest(_SUMMARY, all_values),
+        *([joining.sort_by(order)] if order else []),
+        *joining.keep_columns(titles),
+    ]
+
+
+def _column_options(column: Column) -> Mapping[str, object]:
     if isinstance(column, Sentences):
         return _WRAPPED
     if isinstance(column, Hidden):
         return _HIDDEN
-    options = _label_options(column) if isinstance(column, Label) else _value_options(column, is_first=is_first)
+    options = _label_options(column) if isinstance(column, Label) else _value_options(column)
     if column.link:
         options["links"] = [column.link._asdict()]
     return options
@@ -241,17 +261,12 @@ def _label_options(column: Label) -> dict[str, object]:
     return options
 
 
-def _value_options(column: Value, *, is_first: bool) -> dict[str, object]:
-    shown = frame.by_number(column.states)
-    if is_first:
-        shown[str(_SUMMARY_VALUE)] = _EMPTY_CELL
+def _value_options(column: Value) -> dict[str, object]:
     options = {"unit": column.unit, **_width_options(_width(column))}
     if column.states:
         options["custom.align"] = "left"
     if column.states or column.steps:
-        options |= _color_options(shown, column.steps)
-    elif shown:
-        options["mappings"] = frame.value_mappings(shown)
+        options |= _color_options(frame.by_number(column.states), column.steps)
     return options
 
 

@@ -8,9 +8,9 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
-from tools.dashboards.queries import AGENT, OF_MONITORED, OF_REGION, WHOLE_RANGE, single, with_label
-from tools.dashboards.shared.clusters import CLUSTER_COLUMN, VANISHED_CLUSTERS
-from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, Color, current_agent_state, current_state
+from tools.dashboards.queries import AGENT, OF_MONITORED, OF_REGION, WHOLE_RANGE, limited, single, with_copy, with_label
+from tools.dashboards.shared.clusters import CLUSTER_COLUMN, VANISHED
+from tools.dashboards.states import AGENT_STATES, Color, current_agent_state
 
 # Roles
 
@@ -18,7 +18,7 @@ from tools.dashboards.states import AGENT_STATES, NODE_CONDITIONS, Color, curren
 def with_role(role: str) -> str:
     """Return the selected agents that have had this role in the selected time, and so also those that are now dead."""
     info = f'nomad_agent_info{{nomad_region=~"$nomad_region", role=~".*{role}.*"}}'
-    return f"group by ({AGENT}) (last_over_time({info}{WHOLE_RANGE}))"
+    return f"last_over_time({info}{WHOLE_RANGE})"
 
 
 def of_servers(expr: str) -> str:
@@ -26,27 +26,23 @@ def of_servers(expr: str) -> str:
 
     The query checks the role, because a link can put the name of a client into the variable ``server``.
     """
-    return f"({expr})\nand on ({AGENT}) {with_role('server')}"
+    return limited(expr, AGENT, with_role("server"))
 
 
 def of_clients(expr: str) -> str:
     """Return the series of ``expr`` about the selected clients."""
-    return f"({expr})\nand on ({AGENT}) {with_role('client')}"
+    return limited(expr, AGENT, with_role("client"))
 
 
-def with_dashboard(expr: str) -> str:
-    """Return ``expr`` with the dashboard of each agent in a label, as ``AGENT_COLUMN`` needs it.
+def dashboards_of(rows: str) -> Value:
+    """Return the dashboard of each agent in ``rows`` in a label, as ``AGENT_COLUMN`` needs it.
 
     The role of an agent that has never answered is not known. The dashboard Exporter says why its polls fail.
     """
-    agents = {
-        "server": 'nomad_agent_info{role=~".*server.*"}',
-        "client": 'nomad_agent_info{role="client"}',
-        "exporter": "nomad_exporter_agent_info",
-    }
-    named = (with_label(f"group by ({AGENT}) ({series})", "dashboard", name) for name, series in agents.items())
-    dashboards = f"\n  or on ({AGENT}) ".join(named)
-    return f"({expr})\n* on ({AGENT}) group_left (dashboard) (\n  {dashboards}\n)"
+    by_role = with_copy('nomad_agent_info{role!=""}', "dashboard", "role", "(server|client).*")
+    others = with_label("nomad_exporter_agent_info", "dashboard", "exporter")
+    dashboards = f"group by ({AGENT}, dashboard) ({by_role} or on ({AGENT}) {others})"
+    return Value("", {"The dashboard to which each agent links.": limited(dashboards, AGENT, rows)})
 
 
 _AGENT_LINK = row_link("Show the agent", cell("Dashboard"), nomad_cluster="Cluster", server="Agent", client="Agent")
@@ -85,7 +81,8 @@ NOT_READY = f"{READY} == 0"
 
 AGENT_STATE = current_agent_state(AGENT)
 
-NODE_CONDITION = current_state("nomad_node_condition", NODE_CONDITIONS, AGENT, label="condition")
+NOT_READY_STATE = f"3 - max by ({AGENT}) (nomad_agent_live)"
+"""One of ``AGENT_STATES`` for an agent that is not ready."""
 
 VERSION = single(f'max by ({AGENT}, version) (nomad_agent_info{{nomad_region=~"$nomad_region"}})')
 """The version of each agent, in the label ``version``."""
@@ -104,18 +101,19 @@ def not_ready_table() -> Builder[Panel]:
     """Return a table of the agents that are not ready, with the reason."""
     return table(
         "Agents that are not ready",
-        "docs/troubleshooting.md has the meaning and the remedy of each reason.",
+        "The exporter's status page explains each reason, and has its remedy.",
         [
-            Value("State", with_dashboard(f"{AGENT_STATE}\nand {NOT_READY}"), states=AGENT_STATES),
+            Value("State", f"{NOT_READY_STATE} and {NOT_READY}", states=AGENT_STATES),
             AGENT_COLUMN,
             CLUSTER_COLUMN,
             reason_column("Reason", Question.READY),
-            Value("", f"{READY_REASON}\nand on ({AGENT}) {NOT_READY}"),
+            Value("", f"{READY_REASON} and on ({AGENT}) {NOT_READY}"),
             not_ready_since(NOT_READY),
             DASHBOARD_COLUMN,
+            dashboards_of(NOT_READY),
         ],
         # Within a state, servers come before clients, whose faults they often cause.
         sort=["State", "Dashboard"],
-        all_clear=AllClear("All monitored agents are ready", f"{READY} unless on () {VANISHED_CLUSTERS}"),
+        all_clear=AllClear("All monitored agents are ready", READY, VANISHED),
         height=7,
     )

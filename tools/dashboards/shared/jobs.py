@@ -6,8 +6,6 @@ job yet does not count.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
@@ -17,70 +15,61 @@ from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import CLUSTER, JOB, single
+from tools.dashboards.queries import CLUSTER, JOB, Parts, one_of
 from tools.dashboards.shared import needs
-from tools.dashboards.shared.clusters import ALL_CLUSTERS, CLUSTER_COLUMN, REGION_COLUMN
+from tools.dashboards.shared.clusters import ALL_CLUSTERS, CLUSTER_COLUMN, REGION_COLUMN, lacking
 from tools.dashboards.states import Color, State, States
 
-NOT_MONITORED = "Not monitored"
+UNKNOWN_JOBS = "Jobs unknown"
+"""What a table says in the row of a region whose jobs no exporter can list."""
 
 CONDITIONS: States = {
-    Condition.OK: State("OK", Color.GOOD),
     Condition.UNKNOWN: State("Unknown", Color.UNKNOWN),
-    NOT_MONITORED: State(NOT_MONITORED, Color.UNKNOWN),
+    Condition.OK: State("OK", Color.GOOD),
+    UNKNOWN_JOBS: State(UNKNOWN_JOBS, Color.UNKNOWN),
     Condition.FAULTY: State("Faulty", Color.NOTICE),
     Condition.DEGRADED: State("Degraded", Color.WARNING),
     Condition.STARTING: State("Starting", Color.BAD),
     Condition.DOWN: State("Down", Color.WORST),
 }
+"""Of two views of a job, the later one counts."""
 
 RANKS = {condition: rank for rank, condition in enumerate(CONDITIONS)}
 
 PROBLEMS = (Condition.DOWN, Condition.STARTING, Condition.DEGRADED, Condition.FAULTY)
 
 
-def ranks(conditions: Iterable[Condition], by: str = JOB) -> str:
-    """Return the highest rank of each job that has one of the ``conditions``."""
-    ranked = (f'nomad_job_state{{condition="{condition}"}} * {RANKS[condition]}' for condition in conditions)
-    lines = "\n  or ".join(ranked)
-    return f"max by ({by}) (\n  {lines}\n)"
+def in_condition(*conditions: Condition) -> str:
+    """Return a series for each job whose worst view has one of the ``conditions``, which must be neighbors."""
+    worst = max(RANKS[condition] for condition in conditions)
+    worse = [condition for condition in PROBLEMS if RANKS[condition] > worst]
+    jobs = f"nomad_job_state{{{one_of('condition', conditions)}}}"
+    if worse:
+        jobs += f" unless on ({JOB}) nomad_job_state{{{one_of('condition', worse)}}}"
+    return f"group by ({JOB}) ({jobs})"
 
 
-JUDGED = 'nomad_job_state{condition!="unknown"}'
-UNREAD = f'group by ({JOB}) (nomad_job_state{{condition="unknown"}} unless on ({JOB}) {JUDGED})'
-
-_JUDGED_STATE = single(ranks((*PROBLEMS, Condition.OK), by=f"{JOB}, state"), by=JOB)
-
-STATE = f"({_JUDGED_STATE}\nor on ({JOB}) {ranks([Condition.UNKNOWN], by=f'{JOB}, state')})"
-"""The rank of each job's condition, with the job's state as a label."""
-
-UNMONITORED_REGIONS = f"({ALL_CLUSTERS}\nunless on ({CLUSTER}) nomad_cluster_jobs)"
-"""The regions in which no exporter has a current list of jobs."""
-
-OR_UNMONITORED = f"or {RANKS[NOT_MONITORED]} * {UNMONITORED_REGIONS}"
-"""Adds a row for each such region to a table, which would otherwise look as if all were well."""
-
-_WITH_UNKNOWN_CHECKS = (
-    f'group by ({CLUSTER}) (nomad_problem_start_timestamp_seconds{{kind="{Kind.CHECKS_UNKNOWN.label}"}})'
-)
-"""The regions in which service checks are monitored, but some of their results are unknown."""
-
-GAPS = f"{UNMONITORED_REGIONS}\nor {UNREAD}\nor {_WITH_UNKNOWN_CHECKS}"
-"""The regions and jobs in which a problem would go unnoticed."""
-
-EVIDENCE = f"(group({JUDGED}) or sum(nomad_cluster_jobs) == 0)"
-"""One series if a selected job was judged, or if the regions are known to have no jobs."""
-
-DOWN_JOBS = f"{ranks(PROBLEMS)} >= {RANKS[Condition.STARTING]}"
+DOWN_JOBS = in_condition(Condition.DOWN, Condition.STARTING)
 """The jobs with a task group that runs nowhere. A job can alternate between down and starting."""
 
-IMPAIRED_JOBS = f"{ranks(PROBLEMS)} < {RANKS[Condition.STARTING]}"
+IMPAIRED_JOBS = in_condition(Condition.DEGRADED, Condition.FAULTY)
 
+UNLISTED_REGIONS = f"{ALL_CLUSTERS} unless on ({CLUSTER}) nomad_cluster_jobs"
+"""The regions in which no exporter has a current list of jobs."""
 
-def count_jobs(jobs: str) -> str:
-    """Return the number of ``jobs``. It is 0 only with ``EVIDENCE``."""
-    return f"count({jobs})\nor 0 * {EVIDENCE}"
+ALL_READ = 'nomad_cluster_jobs{condition="unknown"} == 0'
+"""The regions in which an exporter has listed the jobs, and has read each of them."""
 
+UNKNOWN_CHECKS = f'nomad_problem_start_timestamp_seconds{{kind="{Kind.CHECKS_UNKNOWN.label}"}}'
+"""The regions in which service checks are monitored, but some of their results are unknown."""
+
+NOT_ALL_READ = lacking(ALL_READ, "no exporter has read all jobs of a region")
+
+GAPS: Parts = {**NOT_ALL_READ, "results of service checks are unknown": UNKNOWN_CHECKS}
+"""The regions in which a problem of a job would go unnoticed."""
+
+EVIDENCE = 'nomad_job_state{condition!="unknown"} or sum(nomad_cluster_jobs) == 0'
+"""Has series if a selected job was judged, or if the regions are known to have no jobs."""
 
 JOBS_LINK = tile_link("Show the jobs", "jobs")
 
@@ -91,7 +80,8 @@ def jobs_down_tile() -> Builder[Panel]:
         "Jobs down",
         "Jobs with a task group that should run and runs nowhere, even if an allocation is starting, "
         "or whose running allocations all fail a service check.",
-        count_jobs(DOWN_JOBS),
+        f"count({DOWN_JOBS})",
+        evidence=EVIDENCE,
         gaps=GAPS,
         steps=ANY_IS_BAD,
         link=JOBS_LINK,

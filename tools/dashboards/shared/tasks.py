@@ -9,15 +9,17 @@ from grafana_foundation_sdk.models.dashboard import Panel
 from tools.dashboards.links import row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile
-from tools.dashboards.queries import AGENT, with_job
+from tools.dashboards.queries import AGENT, Parts, with_job
 from tools.dashboards.shared import needs
 from tools.dashboards.shared.agents import of_clients
 from tools.dashboards.shared.clusters import CLUSTER_COLUMN
 from tools.dashboards.shared.jobs import NAMESPACE_COLUMN
 
-MONITORED_CLIENTS = f"group by ({AGENT}) ({of_clients('nomad_exporter_agent_info')})"
+MONITORED_CLIENTS = of_clients("nomad_exporter_agent_info")
 
 WITHOUT_TELEMETRY = f"{MONITORED_CLIENTS} unless on ({AGENT}) nomad_client_uptime"
+
+GAPS: Parts = {"a monitored client has no telemetry": WITHOUT_TELEMETRY}
 
 _EVIDENCE = f"nomad:telemetry_client:info and on ({AGENT}) nomad_client_uptime"
 """The clients whose restarts the rules record. The record alone outlasts its client by three minutes."""
@@ -49,18 +51,19 @@ def tasks_table(matchers: str = "") -> Builder[Panel]:
         return f"max by ({_TASK}) ({with_job(expr)})"
 
     # Docker with cgroups v2 reports no RSS, and raw_exec may report nothing else.
-    memory = f"topk({_ROWS}, {series('memory_rss')} > 0\nor {series('memory_usage')} > 0)"
-    cpu = f"({series('cpu_total_ticks')}\nand {memory})"
+    memory = f"topk({_ROWS}, {series('memory_rss')} > 0 or {series('memory_usage')} > 0)"
+    # Only series with the labels of these tasks are used, so the other metrics need no matchers for the job.
+    share = f"{memory} / (nomad_client_allocs_memory_allocated > 0)"
+    cpu = f"1e6 * nomad_client_allocs_cpu_total_ticks and {memory}"
     return table(
         "Tasks, the largest first",
-        f"The {_ROWS} tasks that use most memory. The percentages are of what the job has asked for. "
+        f"The {_ROWS} tasks that use most memory. Memory % is the share of what the job has asked for. "
         "A task stays here for a minute after it has ended.",
         [
             *_TASK_COLUMNS,
             Value("Memory", by_task(memory), units.BytesIEC),
-            Value("Memory %", by_task(f"{memory}\n/ ({series('memory_allocated')} > 0)"), units.PercentUnit),
-            Value("CPU", by_task(f"1e6 * {cpu}"), units.Hertz),
-            Value("CPU %", by_task(f"{cpu}\n/ ({series('cpu_allocated')} > 0)"), units.PercentUnit),
+            Value("Memory %", by_task(share), units.PercentUnit),
+            Value("CPU", by_task(cpu), units.Hertz),
         ],
         sort=["Memory"],
         needs=needs.TASK_TELEMETRY,
@@ -87,7 +90,8 @@ def restarting_tasks(matchers: str = "") -> Builder[Panel]:
     return problem_tile(
         "Restarting tasks",
         "Tasks that restart again and again without failing their allocation.",
-        f"count(nomad:task_restarting:count{{{matchers}}})\nor 0 * group({_EVIDENCE})",
-        gaps=WITHOUT_TELEMETRY,
+        f"count(nomad:task_restarting:count{{{matchers}}})",
+        evidence=_EVIDENCE,
+        gaps=GAPS,
         needs=needs.TASK_RULES,
     )
