@@ -13,8 +13,8 @@ PACKAGES = ("nomad_exporter", "nomad_sim")
 SOURCE_FILE = re.compile(r"(?<![\w/.-])(?:docs|deploy|examples|helm|tools)/\S*|\b(?!runbooks\.md)\w[\w-]*\.md\b")
 """A folder that only the source has, or a page of the manual. The package has its own ``runbooks.md``."""
 
-OTHER_FILES = ("*.yml", "*.tmpl", "*.hcl", "*.html", "*.md")
-"""The files that ``init`` writes, except the dashboards, and the files that the exporter serves."""
+OTHER_FILES = ("*.yml", "*.tmpl", "*.hcl", "*.html", "*.md", "nomad-*.json")
+"""The files that ``init`` writes, and the files that the exporter serves."""
 
 
 def strings_of(module: Path) -> Iterator[str]:
