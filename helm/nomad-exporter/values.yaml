@@ -118,7 +118,7 @@ extraVolumeMounts: []
 extraContainers: []
 
 # CPU and memory of the exporter's container.
-# In the image, an exporter with TLS uses about 80 MB. For more than 200 clients, [raise the requests](../../docs/performance.md).
+# The defaults fit about 300 clients and 1,000 jobs. For more, [raise the requests](../../docs/performance.md).
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
