@@ -106,12 +106,18 @@ def _init(
     **_: Any,
 ) -> int:
     """Write the files, print the next commands, and return the exit code."""
-    from nomad_exporter.cli.init.files import build_files, read_rule_changes, require_unchanged_rules, select_updated
+    from nomad_exporter.cli.init.files import (
+        PROMETHEUS_CONFIG,
+        build_files,
+        read_rule_changes,
+        require_unchanged_rules,
+        select_updated,
+    )
     from nomad_exporter.cli.init.next_steps import STEPS_AFTER_UPDATE, format_next_steps
     from nomad_exporter.cli.init.settings import check_paths, load_without_token
     from nomad_exporter.cli.init.survey import survey_clusters
     from nomad_exporter.cli.init.warnings import list_warnings
-    from nomad_exporter.cli.init.writing import format_outcomes, write_files
+    from nomad_exporter.cli.init.writing import Outcome, format_outcomes, write_files
 
     raw = from_context(context)
     file = read_file(raw)
@@ -142,5 +148,7 @@ def _init(
         click.echo(format_next_steps(directory, endpoint, clusters, flags, is_listed_in_file=is_listed_in_file))
     # The warnings come last, so that they have not scrolled out of sight.
     print_warnings(config.warnings)
-    print_warnings(list_warnings(endpoint, clusters, outcomes))
+    # These warnings are about the files that an update leaves alone, and advise --force, which would discard them.
+    if not (update and outcomes[PROMETHEUS_CONFIG] in (Outcome.KEPT, Outcome.UNCHANGED)):
+        print_warnings(list_warnings(endpoint, clusters, outcomes))
     return 0

@@ -213,7 +213,7 @@ def _break_something(clusters: Sequence[Cluster]) -> Iterator[str]:
     yield "# This job never starts, because its datacenter does not exist."
     yield f"cat > broken.nomad.hcl <<'EOF'\n{_BROKEN_JOB}\nEOF"
     yield "nomad job run -detach broken.nomad.hcl"
-    yield "# Wait for the warning NomadJobDown, which takes about two minutes. Then remove the job:"
+    yield "# Wait for the warning NomadJobDown, which takes up to two minutes. Then remove the job:"
     yield "nomad job stop -purge -detach exporter-test"
 
 

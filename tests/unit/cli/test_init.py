@@ -483,6 +483,12 @@ def test_steps_name_no_page_of_the_manual_because_pip_installs_none(init):
     assert ".md" not in init(*PLAIN_SEED).out
 
 
+def test_update_does_not_warn_of_the_files_that_it_leaves_alone(init):
+    init("--nomad.cluster", "production")
+
+    assert init("--update").err == ""
+
+
 def test_update_prints_no_steps_of_a_new_installation(init):
     output = init("--update")
 
