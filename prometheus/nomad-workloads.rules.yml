@@ -461,7 +461,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            Prometheus cannot scrape running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}: {{ $value }}.
+            Prometheus cannot scrape {{ $value }} of the running agents of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
           description: >-
             Alerts that need their telemetry cannot fire. The alerts from the exporter's metrics do not need these scrapes.
             First look: the error of each target in Prometheus, under Status.
