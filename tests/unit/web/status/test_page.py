@@ -112,7 +112,7 @@ def test_agents_of_several_clusters_have_their_cluster() -> None:
         for reading in CLIENT:
             store.record(each, reading)
 
-    assert names_in(page_of(store)) == ["c1 C1/global", "c2 C2/global"]
+    assert names_in(page_of(store)) == ["c1 in C1/global", "c2 in C2/global"]
     assert links_in(page_of(store))["C2"] == "./?cluster=C2"
 
 
