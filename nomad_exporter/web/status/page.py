@@ -92,10 +92,8 @@ def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str
         has_all_rows = "all" in frame.links.request.query_params
         machine_page = build_machine_page(site, found[0], situation, has_all_rows=has_all_rows)
         return frame.render("machine.html", page=machine_page)
-    similar = found or matching_machines(machines, _words_of(name))
-    page = respond_with_lists(
-        frame, _ask_to_choose("machine", name, found), machines=list_machines(situation, similar, 1)
-    )
+    similar = list_machines(situation, found or matching_machines(machines, _words_of(name)), 1)
+    page = respond_with_lists(frame, _ask_to_choose("machine", name, found), machines=similar)
     return page._replace(status_code=400 if found else 404)
 
 
@@ -106,9 +104,9 @@ def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: Jo
     found = _jobs_named(jobs, selection)
     if len(found) == 1:
         job_page = build_job_page(site, found[0], frame.now)
-        return (
-            frame.render("job.html", page=job_page) if accepts_html(frame.links.request) else render_job_text(job_page)
-        )
+        if accepts_html(frame.links.request):
+            return frame.render("job.html", page=job_page)
+        return render_job_text(job_page)
     similar = list_jobs(site, regions, found or matching_jobs(jobs, _words_of(selection.job)), 1, frame.now)
     page = respond_with_lists(frame, _ask_to_choose("job", str(selection), found), jobs=similar)
     return page._replace(status_code=400 if found else 404)

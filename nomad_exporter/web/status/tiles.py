@@ -129,7 +129,7 @@ def _build_tile(
         value = f"{well:,} of {total:,}"
         unit = "OK" if area is Area.JOBS else "ready"
     else:
-        value = _explain_lack_of_numbers(tone, has_list=has_list or bool(counts))
+        value = _explain_lack_of_numbers(tone, counts, has_list=has_list)
         unit = ""
     not_counted = [count for count in counts if not count.status.is_in_service]
     note = _find_note(problems, situation)
@@ -145,9 +145,11 @@ def _find_tone(problems: Sequence[Problem], others: Sequence[Count], *, has_well
     return Tone.OK if has_well else None
 
 
-def _explain_lack_of_numbers(tone: Tone | None, *, has_list: bool) -> str:
+def _explain_lack_of_numbers(tone: Tone | None, counts: Sequence[Count], *, has_list: bool) -> str:
     if tone:
         return "Unknown"
+    if counts:
+        return "None active"
     return "None seen" if has_list else "Not monitored"
 
 
