@@ -64,11 +64,12 @@ def test_alertmanager_pages_once(lost_quorum, alertmanager):
 
 def test_status_page_names_the_dead_servers_and_is_accessible(lost_quorum, demo):
     url = f"{demo.exporter}/?refresh=off"
-    news = "✖ Cluster global has no quorum: s1, s2 do not respond"
+    news = "✖ Cluster global has no quorum"
     with browser() as chromium:
         for width, scheme in ((WIDE, "light"), (NARROW, "dark")):
             with opened(chromium, url, width, scheme) as page:
-                assert page.page.get_by_role("heading", level=1).inner_text() == news
+                banner = page.page.locator(".banner:visible").inner_text()
+                assert " ".join(banner.split()) == f"{news} Cause: s1, s2 do not respond."
                 assert page.page.title() == news
                 assert page.accessibility_problems() == []
                 assert (page.requests, page.console) == ([url], [])
