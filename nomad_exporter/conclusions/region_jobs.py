@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
@@ -27,6 +27,11 @@ def all_regions(agents: Store[Any], discoveries: Iterable[Discovery]) -> list[Re
     without_region = clusters - {region.cluster for region in regions}
     regions.update(RegionKey(cluster, UNKNOWN_REGION) for cluster in without_region)
     return sorted(regions)
+
+
+def of_clusters(regions: Iterable[RegionJobs], clusters: Collection[str]) -> list[RegionJobs]:
+    """Return the regions of these clusters, or all regions if ``clusters`` is empty."""
+    return [entry for entry in regions if not clusters or entry.region.cluster in clusters]
 
 
 def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any], now: Instant) -> RegionJobs:

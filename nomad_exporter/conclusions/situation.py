@@ -11,6 +11,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.conclusions.fleet_state import FleetState
 from nomad_exporter.conclusions.knowledge import Knowledge
+from nomad_exporter.conclusions.region_jobs import of_clusters
 from nomad_exporter.conclusions.region_nodes import RegionNodes, find_region_nodes
 from nomad_exporter.conclusions.silent_clients import RETIRED, Silence, SilentClients, find_silent_clients, node_id_of
 from nomad_exporter.conclusions.timeline import UNSEEN, Timeline
@@ -136,13 +137,15 @@ def _leaders(clusters: Iterable[ClusterState]) -> set[AgentKey]:
 
 
 def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
-    """Return the part of a situation that concerns the clusters with these names."""
+    """Return the part of a situation that concerns the clusters with these names. No name means all clusters."""
+    if not names:
+        return situation
     return replace(
         situation,
         agents=[evaluation for evaluation in situation.agents if evaluation.snapshot.agent.cluster in names],
         clusters=[cluster for cluster in situation.clusters if cluster.name in names],
         nodes={region: nodes for region, nodes in situation.nodes.items() if region.cluster in names},
-        jobs=[entry for entry in situation.jobs if entry.region.cluster in names],
+        jobs=of_clusters(situation.jobs, names),
         discoveries=[discovery for discovery in situation.discoveries if discovery.cluster in names],
     )
 

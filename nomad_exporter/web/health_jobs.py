@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import list_known
+from nomad_exporter.conclusions.region_jobs import of_clusters
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.report.answer import report_jobs
 from nomad_exporter.jobs.report.entries import SelectionReason
@@ -41,19 +42,19 @@ If such a name were ignored, the answer would be about all jobs, and a stopped o
 def jobs(site: Site, request: Request, now: Instant) -> Response:
     """Return the report on the selected jobs. Raises HTTPError for an invalid query and for an unknown cluster."""
     selection = _parse_selection(request)
-    regions = _of_clusters(site.jobs(now), request.query_params.get("cluster", ()))
+    regions = _require_clusters(site.jobs(now), request.query_params.get("cluster", ()))
     report = report_jobs(regions, selection)
     status = _STATUSES.get(report.answer.reason, 503)
     return json_response(status, {"verdict": JOBS_QUESTION, **jobs_to_dict(report)}, report.age)
 
 
-def _of_clusters(regions: Sequence[RegionJobs], clusters: Collection[str]) -> Sequence[RegionJobs]:
-    """Return the regions of these clusters, or all regions if ``clusters`` is empty."""
+def _require_clusters(regions: Sequence[RegionJobs], clusters: Collection[str]) -> Sequence[RegionJobs]:
+    """Return the regions of these clusters, or all regions if none is given. Raises HTTPError for an unknown one."""
     known = dict.fromkeys(region.region.cluster for region in regions)
     for name in clusters:
         if name not in known:
             raise HTTPError(404, f"unknown cluster {name!r} (known: {list_known(known)})")
-    return [region for region in regions if not clusters or region.region.cluster in clusters]
+    return of_clusters(regions, clusters)
 
 
 def _parse_selection(request: Request) -> JobSelection:

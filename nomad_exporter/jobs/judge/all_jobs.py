@@ -102,11 +102,14 @@ def _judge_new(patterns: _Patterns, jobs: Jobs, key: JobKey, now: float, *, is_f
     )
 
 
+def _selections(judged: JudgedJob) -> tuple[bool, bool, bool]:
+    return judged.is_critical, judged.is_required, judged.is_muted
+
+
 def _follow(old: JudgedJob, new: JudgedJob) -> JudgedJob:
     """Return ``new`` as the successor of ``old``, or ``old`` itself if nothing has changed."""
     has_same_facts = (new.job, new.checks, new.verdict) == (old.job, old.checks, old.verdict)
-    has_same_rank = (new.is_critical, new.is_required, new.is_muted) == (old.is_critical, old.is_required, old.is_muted)
-    if has_same_facts and has_same_rank:
+    if has_same_facts and _selections(new) == _selections(old):
         return old
     conditions = {old.verdict.condition, new.verdict.condition}
     if len(conditions) > 1 and conditions != RUNS_NOWHERE:

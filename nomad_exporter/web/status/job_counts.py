@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
 from nomad_exporter.conclusions.statuses import JobStatus, job_status
 from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
-from nomad_exporter.jobs.read.check_results import RegionChecks
+from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
 from nomad_exporter.web.status.times import age_text
 
 
@@ -21,16 +22,25 @@ def describe_jobs(entry: RegionJobs) -> str:
     return f"{jobs}. {_count_checks(entry.known.jobs.checks, entry.checks_age)}"
 
 
-def _count_checks(checks: RegionChecks, age: float | None) -> str:
-    groups = [group for job in checks.by_job.values() for group in job.groups]
+def list_numbers(numbers: Mapping[str, int]) -> str:
+    """Return the numbers that are not 0, each with its words, as in ``1 failing, 2 passing``."""
+    return ", ".join(f"{number} {words}" for words, number in numbers.items() if number)
+
+
+def count_check_results(groups: Sequence[GroupChecks]) -> str:
+    """Return how many allocations of these task groups fail, pass or have no known result of their checks."""
     numbers = {
         "failing": sum(group.failing for group in groups),
         "unknown": sum(group.unknown for group in groups),
         "passing": sum(group.passing for group in groups),
     }
+    return list_numbers(numbers) or "no result yet"
+
+
+def _count_checks(checks: RegionChecks, age: float | None) -> str:
+    groups = [group for job in checks.by_job.values() for group in job.groups]
     allocations = format_count(sum(group.allocations for group in groups), "allocation")
-    counts = ", ".join(f"{number} {word}" for word, number in numbers.items() if number) or "no result yet"
-    fragments = [f"Service checks of {allocations}: {counts}"]
+    fragments = [f"Service checks of {allocations}: {count_check_results(groups)}"]
     if age is not None:
         fragments.append(f"the oldest result is {age_text(age)} old")
     if checks.is_token_passed_on:
@@ -45,5 +55,5 @@ def _count_jobs(known: JudgedJobs | JobsGap) -> str:
     if not known.by_key:
         return "no job in any namespace that the token may list"
     numbers = Counter(job_status(judged, is_outdated=False) for judged in known.by_key.values())
-    parts = ", ".join(f"{numbers[status]} {status.text}" for status in JobStatus if numbers[status])
+    parts = list_numbers({status.text: numbers[status] for status in JobStatus})
     return f"{format_count(len(known.by_key), 'job')} in {name_namespaces(sorted(known.jobs.namespaces))}: {parts}"

@@ -19,6 +19,7 @@ from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Group, Job, JobKind, Runs, Schedule
 from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
 from nomad_exporter.web.status.jobs import JobRow, ListedJob, job_row
 from nomad_exporter.web.status.names import Names, region_name
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, with_causes_and_effects
@@ -71,7 +72,6 @@ def build_job_page(site: Site, listed: ListedJob, now: Instant) -> JobPage:
     judged = listed.judged
     job = judged.job
     situation = situation_without_clients(site, now)
-    [read] = [entry for entry in situation.jobs if entry.region == listed.region]
 
     def is_about_job(problem: Problem) -> bool:
         is_about_all_jobs = not problem.name and Area.JOBS in areas_of(problem)
@@ -90,7 +90,7 @@ def build_job_page(site: Site, listed: ListedJob, now: Instant) -> JobPage:
         groups=[_group_row(job, group, checks.get(group.name)) for group in job.groups[:MAX_GROUPS]],
         omitted_groups=len(job.groups[MAX_GROUPS:]),
         deployment=_describe_deployment(judged),
-        facts=_facts(listed, read.age or 0.0),
+        facts=_facts(listed),
         changes=recent_changes(events, (), Names(()), now),
     )
 
@@ -103,15 +103,14 @@ def _group_row(job: Job, group: Group, checks: GroupChecks | None) -> GroupRow:
         "unhealthy at the start": group.unhealthy,
         "as a canary": group.canaries,
     }
-    results = {"failing": checks.failing, "unknown": checks.unknown, "passing": checks.passing} if checks else {}
     causes = [describe_trouble(trouble) for trouble in group.troubles]
     if group.queued and (group.placement_reason or not causes):
         causes.append(describe_queued(job, [group]))
     return GroupRow(
         name=group.name,
         running=_describe_running(job, group),
-        others=_list_numbers(others),
-        checks=_list_numbers(results) or ("no result yet" if checks else ""),
+        others=list_numbers(others),
+        checks=count_check_results([checks]) if checks else "",
         cause=format_list(list(dict.fromkeys(filter(None, causes)))),
     )
 
@@ -122,10 +121,6 @@ def _describe_running(job: Job, group: Group) -> str:
     if job.kind is JobKind.SERVICE and group.wanted is not None and not job.is_stopped:
         return f"{group.running} of {group.wanted} running"
     return f"{group.running} running"
-
-
-def _list_numbers(numbers: Mapping[str, int]) -> str:
-    return ", ".join(f"{number} {words}" for words, number in numbers.items() if number)
 
 
 def _describe_deployment(judged: JudgedJob) -> str:
@@ -140,7 +135,7 @@ def _describe_deployment(judged: JudgedJob) -> str:
     return "Deployments were not read. They need a jobs token with the capability read-job."
 
 
-def _facts(listed: ListedJob, age: float) -> Mapping[str, str]:
+def _facts(listed: ListedJob) -> Mapping[str, str]:
     judged = listed.judged
     job = judged.job
     facts = {
@@ -155,7 +150,7 @@ def _facts(listed: ListedJob, age: float) -> Mapping[str, str]:
         **(_facts_of_runs(job.runs) if job.runs else {}),
         **{f"Meta {key}": value for key, value in job.meta},
         "Alerts": _describe_alerts(judged),
-        "Last read": f"{age_text(age)} ago",
+        "Last read": f"{age_text(listed.read.age or 0.0)} ago",
     }
     return {label: text for label, text in facts.items() if text}
 

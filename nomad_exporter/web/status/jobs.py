@@ -22,10 +22,19 @@ _RANKS = {status: _TONES.index(status.tone) for status in JobStatus}
 class ListedJob(NamedTuple):
     """A job in the newest read of its region."""
 
-    region: RegionKey
+    read: RegionJobs
     judged: JudgedJob
     status: JobStatus
-    is_outdated: bool
+
+    @property
+    def region(self) -> RegionKey:
+        """The region of the job."""
+        return self.read.region
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the read is too old to tell the present state of the job."""
+        return self.read.outdated is not None
 
     @property
     def name(self) -> str:
@@ -52,7 +61,7 @@ def find_jobs(regions: Iterable[RegionJobs]) -> list[ListedJob]:
     for entry in regions:
         is_outdated = entry.outdated is not None
         for judged in entry.last_known.by_key.values() if entry.last_known else ():
-            jobs.append(ListedJob(entry.region, judged, job_status(judged, is_outdated=is_outdated), is_outdated))
+            jobs.append(ListedJob(entry, judged, job_status(judged, is_outdated=is_outdated)))
     return sorted(jobs, key=lambda job: _RANKS[job.status])
 
 

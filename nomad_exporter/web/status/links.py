@@ -46,13 +46,11 @@ class Links:
 
     def to(self, path: str, **parameters: str | None) -> str:
         """Return the URL of a part of the status page, with the chosen refresh interval. Empty values are left out."""
-        values = {name: [value] for name, value in parameters.items() if value}
-        return _url(path, values | self._kept("refresh"))
+        return _url(path, _given(parameters) | self._kept("refresh"))
 
     def to_list(self, path: str, **parameters: str | None) -> str:
         """Return the URL of a list of jobs or machines, which keeps the chosen clusters."""
-        values = {name: [value] for name, value in parameters.items() if value}
-        return _url(path, values | self._kept("cluster", "refresh"))
+        return _url(path, _given(parameters) | self._kept("cluster", "refresh"))
 
     def with_value(self, name: str, value: str) -> str:
         """Return the URL of the same page with another value of a parameter. An empty value removes it."""
@@ -79,7 +77,7 @@ class Links:
         """Return the URL of the page of a machine."""
         if machine.node and not machine.agent:
             return self._to_node(machine.region, machine.node.judged.node)
-        return self.to("/", agent=machine.name, **self._place(machine.region))
+        return self._to_name(machine.region, machine.name)
 
     def to_job(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the page of a job."""
@@ -92,7 +90,7 @@ class Links:
         if problem.about.node:
             return self._to_node(problem.region, problem.about.node)
         if problem.name and not problem.about.job_key:
-            return self.to("/", agent=problem.name, **self._place(problem.region))
+            return self._to_name(problem.region, problem.name)
         return ""
 
     def for_programs(self, path: str, machine: Machine | None = None) -> str:
@@ -105,7 +103,7 @@ class Links:
     def to_verdict(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of the verdict about a job."""
         parameters = {"job": key.id, "namespace": key.namespace, **self._place(region)}
-        return _url("/health/jobs", {name: [value] for name, value in parameters.items() if value})
+        return _url("/health/jobs", _given(parameters))
 
     def to_job_in_nomad(self, region: RegionKey, key: JobKey) -> str:
         """Return the URL of a job in Nomad's web interface. Return an empty text if that interface is not known."""
@@ -128,7 +126,10 @@ class Links:
         """Name the node by its ID if the agent of another machine has its name."""
         entry = self.site.store.get(node.name, region.cluster)
         is_name_taken = entry is not None and node_id_of(entry.snapshot) != node.id
-        return self.to("/", agent=node.id if is_name_taken else node.name, **self._place(region))
+        return self._to_name(region, node.id if is_name_taken else node.name)
+
+    def _to_name(self, region: RegionKey, name: str) -> str:
+        return self.to("/", agent=name, **self._place(region))
 
     def _in_nomad(self, region: RegionKey, path: str) -> str:
         of_cluster = (url for key, url in self.site.ui_urls.items() if key.cluster == region.cluster)
@@ -145,6 +146,10 @@ class Links:
 
     def _kept(self, *names: str) -> dict[str, list[str]]:
         return {name: self.request.query_params[name] for name in names if name in self.request.query_params}
+
+
+def _given(parameters: Mapping[str, str | None]) -> dict[str, list[str]]:
+    return {name: [value] for name, value in parameters.items() if value}
 
 
 def _url(path: str, parameters: Mapping[str, Sequence[str]]) -> str:

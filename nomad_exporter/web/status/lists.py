@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.region_jobs import of_clusters
 from nomad_exporter.conclusions.situation import Situation, in_clusters, whole_situation
 from nomad_exporter.conclusions.statuses import JobStatus, MachineStatus, Status
 from nomad_exporter.discovery.gaps import find_undiscovered
@@ -56,7 +57,7 @@ class RowList(Generic[Row]):
 def job_list(routes: Sequence[Route], site: Site, request: Request, now: Instant) -> Response:
     """Return the jobs that ``?q``, ``?cluster`` and ``?state`` select. Raises HTTPError for an invalid parameter."""
     frame = build_frame(routes, site, request, now)
-    regions = jobs_of_clusters(site, selected_clusters(site, request), now)
+    regions = of_clusters(site.jobs(now), selected_clusters(site, request))
     jobs = matching_jobs(find_jobs(regions), _words(request))
     listed = list_jobs(site, regions, _with_status(jobs, JobStatus, request), _page(request), now)
     filters = {"State": _status_choices(frame, jobs), "Cluster": frame.links.cluster_choices()}
@@ -87,11 +88,6 @@ def search(routes: Sequence[Route], site: Site, request: Request, now: Instant) 
     jobs = list_jobs(site, situation.jobs, matching_jobs(find_jobs(situation.jobs), words), 1, now)
     machines = list_machines(situation, matching_machines(find_machines(situation), words), 1)
     return respond_with_lists(frame, "Search", jobs=jobs, machines=machines)
-
-
-def jobs_of_clusters(site: Site, clusters: Collection[str], now: Instant) -> list[RegionJobs]:
-    """Return the jobs of each region of these clusters, or of all clusters if none is given."""
-    return [entry for entry in site.jobs(now) if not clusters or entry.region.cluster in clusters]
 
 
 def list_jobs(
@@ -164,8 +160,7 @@ def _status_choices(frame: Frame, members: Sequence[Member]) -> list[Link]:
 
 def _situation(site: Site, request: Request, now: Instant) -> Situation:
     clusters = selected_clusters(site, request)
-    situation = whole_situation(site, now)
-    return in_clusters(situation, clusters) if clusters else situation
+    return in_clusters(whole_situation(site, now), clusters)
 
 
 def _words(request: Request) -> Sequence[str]:

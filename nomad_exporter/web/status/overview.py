@@ -6,7 +6,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.conclusions.situation import Situation, with_roles
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
@@ -16,7 +15,7 @@ from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.jobs import JobRow, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
-from nomad_exporter.web.status.problem_groups import TONES, ProblemList, faults_and_notices
+from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst
 from nomad_exporter.web.status.rows import ClusterRow, MachineRow, cluster_rows, machine_row
 from nomad_exporter.web.status.tiles import Tile, build_tiles
 
@@ -81,8 +80,9 @@ def build_overview(
     faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
     clusters = cluster_rows(situation)
     jobs = find_jobs(situation.jobs)
+    has_measurement = bool(clusters or situation.agents_in_service)
     return Overview(
-        tone=_tone(situation, problems),
+        tone=tone_of_worst(problems) or (Tone.OK if has_measurement else Tone.UNKNOWN),
         headline=headline(
             problems, _describe_fine(clusters, machines), has_several_regions=situation.has_several_regions
         ),
@@ -114,13 +114,6 @@ def _first(machines: Sequence[Machine]) -> list[Machine]:
         if is_server or clients <= MAX_ROWS:
             first.append(machine)
     return first
-
-
-def _tone(situation: Situation, problems: Sequence[Problem]) -> Tone:
-    if problems and problems[0].severity in TONES:
-        return TONES[problems[0].severity]
-    has_measurement = bool(situation.agents_in_service) or any(cluster.status for cluster in situation.clusters)
-    return Tone.OK if has_measurement else Tone.UNKNOWN
 
 
 def _describe_fine(clusters: Sequence[ClusterRow], machines: Sequence[Machine]) -> str:

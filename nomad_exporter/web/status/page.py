@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.conclusions.region_jobs import of_clusters
 from nomad_exporter.conclusions.situation import (
     Situation,
     in_clusters,
@@ -22,7 +23,7 @@ from nomad_exporter.web.status.facts import machine_facts
 from nomad_exporter.web.status.frame import Frame, build_frame
 from nomad_exporter.web.status.job_page import build_job_page
 from nomad_exporter.web.status.jobs import ListedJob, find_jobs
-from nomad_exporter.web.status.lists import jobs_of_clusters, list_jobs, list_machines, respond_with_lists
+from nomad_exporter.web.status.lists import list_jobs, list_machines, respond_with_lists
 from nomad_exporter.web.status.machine_page import build_machine_page, machines_named
 from nomad_exporter.web.status.machines import find_machines
 from nomad_exporter.web.status.matching import MAX_SEARCH_LENGTH, fold, matching_jobs, matching_machines, split_words
@@ -80,7 +81,7 @@ def _selected_situation(site: Site, request: Request, clusters: Collection[str],
         situation = situation_of_agents(site, select_agents(site, request, now), now)
     else:
         situation = whole_situation(site, now)
-    return in_clusters(situation, clusters) if clusters else situation
+    return in_clusters(situation, clusters)
 
 
 def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str, region: str) -> Response:
@@ -99,7 +100,7 @@ def _machine_page(frame: Frame, site: Site, clusters: Collection[str], name: str
 
 def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: JobSelection) -> Response:
     """Return the page of the selected job, or else a list of the jobs that the reader may mean."""
-    regions = [entry for entry in jobs_of_clusters(site, clusters, frame.now) if selection.includes(entry.region)]
+    regions = [entry for entry in of_clusters(site.jobs(frame.now), clusters) if selection.includes(entry.region)]
     jobs = find_jobs(regions)
     found = _jobs_named(jobs, selection)
     if len(found) == 1:

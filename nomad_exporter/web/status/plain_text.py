@@ -91,10 +91,10 @@ def _cluster_lines(overview: Overview) -> Iterator[str]:
     """Yield the lines of each cluster: its state, its nodes, its leader, and which servers may stop."""
     voters = _voters_by_cluster(overview)
     for row in overview.clusters:
-        yield to_plain_text(f"Cluster {row.full_name}: {row.status}: {row.verdict.message}")
+        yield to_plain_text(f"Cluster {row.region.full_name}: {row.status}: {row.verdict.message}")
         if row.nodes:
-            yield to_plain_text(f"  Nodes of {row.full_name}: {', '.join(row.nodes)}")
-        leader_line = f"  Leader of {row.full_name}: {row.leader or 'none known'}"
+            yield to_plain_text(f"  Nodes of {row.region.full_name}: {', '.join(row.nodes)}")
+        leader_line = f"  Leader of {row.region.full_name}: {row.leader or 'none known'}"
         if row.region in voters:
             # A dead server may be restarted, but it must not look like a server that the cluster can spare.
             responding = [voter for voter in voters[row.region] if not voter.is_silent]

@@ -113,6 +113,11 @@ class _Key(NamedTuple):
     cause: _Key | None
 
 
+def tone_of_worst(problems: Sequence[Problem]) -> Tone | None:
+    """Return the tone of the first of the ``problems``, which are sorted worst first. None if there is no fault."""
+    return TONES.get(problems[0].severity) if problems else None
+
+
 def faults_and_notices(
     problems: Sequence[Problem], situation: Situation, *, has_all_rows: bool
 ) -> tuple[ProblemList, ProblemList]:

@@ -81,8 +81,6 @@ class ClusterRow:
     """The row of a cluster in which a server is monitored."""
 
     region: RegionKey
-    full_name: str
-    """The name and the region, even if the two are equal."""
     status: ClusterStatus
     verdict: Verdict
     """Whether the cluster can lose any one voter."""
@@ -114,7 +112,6 @@ def _cluster_row(cluster: ClusterState, status: ClusterStatus, situation: Situat
     nodes = situation.nodes.get(cluster.key)
     return ClusterRow(
         region=cluster.key,
-        full_name=cluster.full_name,
         status=status,
         verdict=cluster_verdict(cluster),
         tone=cluster.tone,

@@ -18,7 +18,7 @@ from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.jobs import ListedJob
 from nomad_exporter.web.status.machines import Machine
-from nomad_exporter.web.status.problem_groups import TONES
+from nomad_exporter.web.status.problem_groups import tone_of_worst
 
 
 class Area(Enum):
@@ -123,7 +123,7 @@ def _build_tile(
     others = [count for count in in_service if count.status.tone is not Tone.OK]
     total = sum(count.number for count in in_service)
     well = total - sum(count.number for count in others)
-    tone = _find_tone(problems, others, has_well=well > 0)
+    tone = tone_of_worst(problems) or _tone_of_members(others, has_well=well > 0)
 
     if any(count.status.tone is not Tone.UNKNOWN for count in in_service):
         value = f"{well:,} of {total:,}"
@@ -136,9 +136,7 @@ def _build_tile(
     return Tile(area=area, tone=tone, value=value, unit=unit, others=others, not_counted=not_counted, note=note)
 
 
-def _find_tone(problems: Sequence[Problem], others: Sequence[Count], *, has_well: bool) -> Tone | None:
-    if problems and problems[0].severity in TONES:
-        return TONES[problems[0].severity]
+def _tone_of_members(others: Sequence[Count], *, has_well: bool) -> Tone | None:
     # A machine with both roles is counted in two tiles, but its problem belongs to only one of them.
     if others and others[0].status.tone:
         return Tone.WARN if others[0].status.is_fault else Tone.UNKNOWN
