@@ -60,7 +60,7 @@ class Situation:
 
     @property
     def has_several_regions(self) -> bool:
-        """Whether a name alone may not tell in which region something is."""
+        """Whether the situation covers several regions, so that texts must name the region."""
         return max(len(self.clusters), len(self.jobs)) > 1
 
     def has_node(self, judged: JudgedNode) -> bool:
@@ -137,7 +137,7 @@ def _leaders(clusters: Iterable[ClusterState]) -> set[AgentKey]:
 
 
 def in_clusters(situation: Situation, names: Collection[str]) -> Situation:
-    """Return the part of a situation that concerns the clusters with these names. No name means all clusters."""
+    """Return the part of a situation about the clusters with these names, or all of it if ``names`` is empty."""
     if not names:
         return situation
     return replace(

@@ -114,7 +114,10 @@ def agent_status(evaluation: Evaluation, silence: Silence | None) -> MachineStat
 
 
 def node_status(judged: JudgedNode, *, is_outdated: bool) -> MachineStatus:
-    """Return the status of a machine by its node. A list that is out of date keeps its faults, and proves no health."""
+    """Return the status of a machine by its node.
+
+    If the list of nodes is out of date, a fault stays, but a node that was working becomes unknown.
+    """
     if judged.condition in RUNNING and judged.unhealthy_drivers:
         return MachineStatus.UNHEALTHY_DRIVER
     status = _BY_NODE_CONDITION[judged.condition]
@@ -152,7 +155,7 @@ BY_JOB_STATE: Mapping[JobState, JobStatus] = {
 
 
 def job_status(judged: JudgedJob, *, is_outdated: bool) -> JobStatus:
-    """Return the status of a job. A read that is out of date keeps its faults, and proves no health."""
+    """Return the status of a job. If the read is out of date, a fault stays, and any other status becomes unknown."""
     status = _status_when_read(judged)
     return JobStatus.UNKNOWN if is_outdated and not status.is_fault else status
 

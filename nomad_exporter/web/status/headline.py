@@ -45,7 +45,8 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
 
     first = faults[0]
     if first.severity is Severity.UNKNOWN and first.cause:
-        first = first.cause  # What keeps the exporter from seeing says more than what it cannot see.
+        # "The state is unknown" helps less than its cause, such as a missing token file. So lead with the cause.
+        first = first.cause
     worst = [problem for problem in faults if problem.kind is first.kind]
     causes = _causes_of(worst, problems)
     named = {problem.key for problem in (*worst, *causes)}

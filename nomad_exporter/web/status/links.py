@@ -41,7 +41,7 @@ class Links:
 
     @property
     def has_several_regions(self) -> bool:
-        """Whether a name alone may not tell in which region something is."""
+        """Whether several regions are monitored, so that links and rows must name the region."""
         return len(self.regions) > 1
 
     def to(self, path: str, **parameters: str | None) -> str:
@@ -54,7 +54,7 @@ class Links:
 
     def with_value(self, name: str, value: str) -> str:
         """Return the URL of the same page with another value of a parameter. An empty value removes it."""
-        # Another filter has other pages.
+        # A new filter changes the list, so the link leads back to the first page of the list.
         dropped = (name,) if name == "refresh" else (name, "page")
         parameters = {key: values for key, values in self.request.query_params.items() if key not in dropped}
         if value:
@@ -123,7 +123,7 @@ class Links:
         return ""
 
     def _to_node(self, region: RegionKey, node: Node) -> str:
-        """Name the node by its ID if the agent of another machine has its name."""
+        """Return the URL of a node's machine. Use the node ID if the agent of another machine has the same name."""
         entry = self.site.store.get(node.name, region.cluster)
         is_name_taken = entry is not None and node_id_of(entry.snapshot) != node.id
         return self._to_name(region, node.id if is_name_taken else node.name)

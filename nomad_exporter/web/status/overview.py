@@ -70,7 +70,7 @@ def build_overview(
     """
     machines = find_machines(situation)
     if roles:
-        # The machines come first, or the node of an agent that is left out would look like a machine of its own.
+        # Join agents and nodes before filtering. Otherwise the node of a removed agent would get a row of its own.
         machines = [machine for machine in machines if _reported_roles(machine) & roles]
         situation = with_roles(situation, roles)
     selected = [machine for machine in machines if not states or (machine.agent and machine.agent.state in states)]

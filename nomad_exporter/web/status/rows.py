@@ -56,7 +56,7 @@ class MachineRow:
     machine: Machine
     strip: Strip
     role: str
-    """The roles in words. The leader is called so instead of "server"."""
+    """The roles in words. For the leader, "leader" takes the place of "server"."""
     version: str
     place: str
     """The datacenter, the node pool unless it is the default pool, and the class, as far as they are known."""

@@ -14,7 +14,8 @@ async function fetchPage() {
   return page;
 }
 
-// Leave out one refresh while the reader has selected text, such as a command. The page must not wait for ever.
+// A refresh would clear the text that the reader has selected, such as a command. So skip one refresh, but never two in
+// a row, or the page would go out of date.
 let hasWaited = false;
 
 function show(page) {
