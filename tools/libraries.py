@@ -29,7 +29,7 @@ LASTING_BOUNDS = {"apscheduler": "<4"}
 
 TESTS = (
     # uvicorn, uvloop and bcrypt
-    "tests/unit/server",
+    "tests/unit/http_server",
     "tests/unit/nomad_sim/test_listener.py",
     "tests/contract/test_stop.py",
     "tests/contract/test_web_config.py",

@@ -1,1 +1,1 @@
-"""What is known about each agent: its polls, its snapshot, the changes between snapshots, and the store."""
+"""What is known about each agent: its polls, its snapshot, the changes between snapshots, the store and the judge."""

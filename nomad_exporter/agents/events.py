@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.agents.history import TransitionKey
-from nomad_exporter.changes.events import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, Kind
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.failures import Failure
 

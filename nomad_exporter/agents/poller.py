@@ -14,7 +14,7 @@ from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base import logs
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.changes.events import Event
+from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Agent, RegionKey, Secret
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason

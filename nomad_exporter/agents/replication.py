@@ -18,7 +18,7 @@ server is then compared with the leader's answer of the same moment, or with the
 fewer entries, it does not count as healthy, and is polled again.
 
 If the leader is not monitored, there is no log to compare with. Autopilot must then confirm that a voter keeps up,
-unless the user trusts gossip alone. ``verdicts/quorum/`` draws these conclusions.
+unless the user trusts gossip alone. ``agents/judge/quorum/`` draws these conclusions.
 """
 
 from __future__ import annotations

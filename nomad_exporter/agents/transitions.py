@@ -14,7 +14,7 @@ from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.replication import Replication
 from nomad_exporter.agents.restarts import find_restart_proofs
 from nomad_exporter.agents.snapshot import Reading, Snapshot
-from nomad_exporter.changes.events import Event
+from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF

@@ -23,12 +23,6 @@ from nomad_exporter.app.warnings import (
     warn_of_required_restart,
 )
 from nomad_exporter.base import logs
-from nomad_exporter.changes.limits import BURST_SECONDS
-from nomad_exporter.changes.log import ChangeLog
-from nomad_exporter.conclusions.pace import Pacer
-from nomad_exporter.conclusions.problems.sightings import Sightings
-from nomad_exporter.conclusions.region_checks import region_checks
-from nomad_exporter.conclusions.watch import CHECK_SECONDS, Watch
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.reload import reject_unsafe_reload
@@ -36,6 +30,10 @@ from nomad_exporter.discovery.discoverer import CLIENT_CHANGE_SECONDS, SERVER_CH
 from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
+from nomad_exporter.events.limits import BURST_SECONDS
+from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
+from nomad_exporter.http_server.uvicorn import CallSoon
 from nomad_exporter.jobs.read.check_results import RegionChecks
 from nomad_exporter.metrics.render import Rendered, render_agent, render_agent_minimally
 from nomad_exporter.metrics.render_region import render_listing
@@ -47,13 +45,15 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.problems.sightings import Sightings
 from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.schedule.schedule import Schedule
 from nomad_exporter.schedule.timetable import ScheduledPoll, Timetable
-from nomad_exporter.server.systemd import ALIVE, READY, STOPPING, Notify, reloading
-from nomad_exporter.server.uvicorn import CallSoon
+from nomad_exporter.situation.pace import Pacer
+from nomad_exporter.situation.region_checks import region_checks
+from nomad_exporter.situation.watch import CHECK_SECONDS, Watch
 from nomad_exporter.web.site import ReloadError, Site
 
 STOP_SECONDS = 0.5

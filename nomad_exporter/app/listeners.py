@@ -14,11 +14,11 @@ from nomad_exporter.base import clock
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import ServerConfig
 from nomad_exporter.config.web_current import CurrentWebConfig
-from nomad_exporter.server.asgi import request_response
-from nomad_exporter.server.guard import Guard
-from nomad_exporter.server.listen import CannotListen, Listen, address_of, inherited, listen
-from nomad_exporter.server.protocol import limited_protocol
-from nomad_exporter.server.uvicorn import Listener
+from nomad_exporter.http_server.asgi import request_response
+from nomad_exporter.http_server.guard import Guard
+from nomad_exporter.http_server.listen import CannotListen, Listen, address_of, inherited, listen
+from nomad_exporter.http_server.protocol import limited_protocol
+from nomad_exporter.http_server.uvicorn import Listener
 from nomad_exporter.web.middleware import with_limit, with_metrics, with_prefix, without_details
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.routes import PROBE_ROUTES, build_routes

@@ -42,7 +42,7 @@ class FileShares:
 def share_files(limit: int) -> FileShares:
     """Divide a limit of open files between the polls and the web server."""
     # This import loads the web server, which the command "check" does not need.
-    from nomad_exporter.server.connection_limit import MAX_CONNECTIONS
+    from nomad_exporter.http_server.connection_limit import MAX_CONNECTIONS
 
     polls = files_for_polls(limit)
     spare_files = limit - polls - NON_WEB_FILES

@@ -19,9 +19,9 @@ from nomad_exporter.base.text import shorten
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.watch import WATCH_SECONDS, FileWatch
 from nomad_exporter.config.web_current import WEB_WATCH_SECONDS, CurrentWebConfig
-from nomad_exporter.server.guard import WebConfig
-from nomad_exporter.server.systemd import alive_interval, notifier
-from nomad_exporter.server.uvicorn import CallSoon, Listener, serve
+from nomad_exporter.http_server.guard import WebConfig
+from nomad_exporter.http_server.systemd import alive_interval, notifier
+from nomad_exporter.http_server.uvicorn import CallSoon, Listener, serve
 
 _log = logs.get_logger(__name__)
 

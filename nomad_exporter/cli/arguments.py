@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 
+from nomad_exporter.agents.judge.reasons import JOBS_QUESTION
 from nomad_exporter.config.quoting import mask_unless_word, suggest
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 
 _SECRET_FLAGS = {
     "--consul.token": "use --consul.token-file, or set CONSUL_HTTP_TOKEN",

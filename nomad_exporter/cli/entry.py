@@ -11,13 +11,13 @@ from typing import Any, NoReturn
 import click
 
 from nomad_exporter import __version__
+from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
 from nomad_exporter.base import logs
 from nomad_exporter.cli import process
 from nomad_exporter.cli.errors import ERRORS, print_error
 from nomad_exporter.cli.exporter import run_exporter
 from nomad_exporter.cli.help import CONTEXT, EPILOG, HelpfulCommand
 from nomad_exporter.cli.options import from_context, options
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 USAGE_ERROR = 2
 INTERNAL_ERROR = 70

@@ -26,8 +26,8 @@ from typing import TYPE_CHECKING, Any
 
 from nomad_exporter.config import parsers
 from nomad_exporter.config.settings import AGENT, DISCOVER, FORMER, SECTIONS, SETTINGS, Setting, former_warning
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.server.listen import Listen
 
 if TYPE_CHECKING:
     from nomad_exporter.config.yaml import Node

@@ -13,8 +13,8 @@ from urllib.parse import SplitResult, unquote, urlsplit
 from nomad_exporter.base import durations
 from nomad_exporter.base.text import is_printable
 from nomad_exporter.config.quoting import mask_password
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import Address, Scheme, Secret
-from nomad_exporter.server.listen import Listen
 
 T = TypeVar("T")
 

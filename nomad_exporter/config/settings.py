@@ -10,8 +10,8 @@ from typing import Any, TypeVar, cast
 
 from nomad_exporter.base import logs
 from nomad_exporter.config import parsers
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, Secret
-from nomad_exporter.server.listen import Listen
 
 T = TypeVar("T")
 

@@ -9,7 +9,7 @@ from nomad_exporter.base import logs
 from nomad_exporter.base.fingerprints import Fingerprint, fingerprint
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.reload import reject_removed_keys
-from nomad_exporter.server.guard import WebConfig
+from nomad_exporter.http_server.guard import WebConfig
 
 WEB_WATCH_SECONDS = 1.0
 """How often the files of the web configuration are checked for changes."""

@@ -21,7 +21,7 @@ from nomad_exporter.base.text import is_printable
 from nomad_exporter.config import parsers, web_tls, yaml
 from nomad_exporter.config.errors import ConfigError, UnreadableFile
 from nomad_exporter.config.yaml import Node
-from nomad_exporter.server.guard import RateLimit, WebConfig
+from nomad_exporter.http_server.guard import RateLimit, WebConfig
 
 Entries = Mapping[str, Node]
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from nomad_exporter.config import parsers
 from nomad_exporter.config.yaml import Node
-from nomad_exporter.server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
+from nomad_exporter.http_server.tls import CIPHERS, CURVES, TLS13_CIPHERS, ServerTls, TlsError, build_context
 
 CLIENT_AUTH_TYPES = {
     "NoClientCert": ssl.CERT_NONE,

@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict, cannot_reach, describe_failure, in_brackets
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.clones import FormerAddress
 from nomad_exporter.discovery.cluster import Discovery, Region
@@ -14,8 +16,6 @@ from nomad_exporter.discovery.trust import REFUSAL_REMEDIES, Refusal
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, cannot_reach, describe_failure, in_brackets
 
 NO_SEED_REMEDY = (
     "Discovery goes on through the servers that it knows, but would find nothing after a restart. Do not restart the "

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.nomad.agent import Address
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.verdicts.server_health import is_unresponsive
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.attribution import is_answer_of
+from nomad_exporter.agents.judge.server_health import is_unresponsive
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.discovery.inventory import Server, Servers, server_registration
 from nomad_exporter.discovery.presence import Presence
@@ -19,7 +20,6 @@ from nomad_exporter.discovery.trust import Refusal
 from nomad_exporter.nomad.agent import Address, Agent, advertised_address
 from nomad_exporter.nomad.models import AgentSelf, Member, RaftServer, Role, is_same_server, server_key
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.verdicts.server_health import is_unresponsive
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

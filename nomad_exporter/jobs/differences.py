@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.changes.events import Entity, Event, Kind
+from nomad_exporter.events.event import Entity, Event, Kind
 from nomad_exporter.jobs.events import (
     JobChange,
     about_job,

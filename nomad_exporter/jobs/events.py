@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from nomad_exporter.changes.events import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, Kind
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Deployment, JobKey
 from nomad_exporter.nomad.agent import RegionKey

@@ -6,9 +6,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import Any
 
+from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.agents.store import Entry
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.problems.findings import Finding
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.metrics.catalogue import CATALOGUE
 from nomad_exporter.metrics.compression import Part
@@ -25,8 +26,7 @@ from nomad_exporter.metrics.render import Rendered, RenderedAnswer
 from nomad_exporter.metrics.render_region import RenderedListing
 from nomad_exporter.metrics.subject_metrics import SubjectMetrics
 from nomad_exporter.nomad.sources import SELF, Source
-from nomad_exporter.verdicts.cluster import ClusterState
-from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.problems.findings import Finding
 
 UNKNOWN_LIMIT = 200
 """Maximum number of families of unknown stats in one exposition, over all agents."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping
 
-from nomad_exporter.changes.events import Event, Kind
+from nomad_exporter.events.event import Event, Kind
 from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes

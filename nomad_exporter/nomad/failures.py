@@ -16,7 +16,7 @@ server then counts for the quorum:
 - ``dns``, ``proxy``, ``credentials`` and ``internal``: nothing, because the fault is on the exporter's side. A server
   counts as unknown.
 
-The properties of ``Failure`` tell these cases apart, and ``verdicts/server_health.py`` applies them to servers.
+The properties of ``Failure`` tell these cases apart, and ``agents/judge/server_health.py`` applies them to servers.
 """
 
 from __future__ import annotations

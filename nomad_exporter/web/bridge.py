@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import SourceState
 from nomad_exporter.base import durations
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.http_server.http import JSON, HTTPError, Request, Response
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH
 from nomad_exporter.nomad.sources.health import encode
-from nomad_exporter.server.http import JSON, HTTPError, Request, Response
-from nomad_exporter.verdicts.reasons import Question
 from nomad_exporter.web.selection import find_selection_gap, select_agent
 from nomad_exporter.web.site import Site
 

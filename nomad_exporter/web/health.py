@@ -7,18 +7,23 @@ from typing import Any
 
 import msgspec
 
+from nomad_exporter.agents.judge.cluster import cluster_verdict
+from nomad_exporter.agents.judge.details import verdict_age
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.judge.report import (
+    build_cluster_report,
+    build_gap_report,
+    build_report,
+    clusters_with_quorum,
+)
+from nomad_exporter.agents.judge.summaries import NO_AGENT, clusters_to_dict, summarize
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
-from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.http_server.http import JSON, Request, Response
 from nomad_exporter.nomad.agent import unique_name
 from nomad_exporter.reports.report import to_dict
-from nomad_exporter.server.http import JSON, Request, Response
-from nomad_exporter.verdicts.cluster import cluster_verdict
-from nomad_exporter.verdicts.details import verdict_age
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.report import build_cluster_report, build_gap_report, build_report, clusters_with_quorum
-from nomad_exporter.verdicts.summaries import NO_AGENT, clusters_to_dict, summarize
+from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.web.resting_clients import without_outdated
 from nomad_exporter.web.selection import find_selection_gap, require_clusters, select_agents
 from nomad_exporter.web.site import Site

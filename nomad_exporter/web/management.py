@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.gaps import find_gap
-from nomad_exporter.server.http import HTTPError, Request, Response, text
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.http_server.http import HTTPError, Request, Response, text
 from nomad_exporter.web.site import ReloadError, Site
 
 RELOAD_SECONDS = 10.0

@@ -14,10 +14,10 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.http_server.http import HTTPError, Request, Response, text
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureRow
-from nomad_exporter.server.http import HTTPError, Request, Response, text
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.web.selection import first_value
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.templates import accepts_html, render_html

@@ -9,8 +9,8 @@ from dataclasses import replace
 from http.client import responses
 from typing import Any
 
+from nomad_exporter.http_server.http import JSON, Request, Respond, Response, text
 from nomad_exporter.metrics.self_metrics import SelfMetrics
-from nomad_exporter.server.http import JSON, Request, Respond, Response, text
 from nomad_exporter.web.scrape import scrape_key
 
 PUBLIC_KEYS = ("verdict", "ok", "reason")

@@ -9,8 +9,8 @@ from functools import partial
 from urllib.parse import quote
 
 from nomad_exporter.base.clock import Clock
-from nomad_exporter.server.http import HTTPError, Request, Respond, Response
-from nomad_exporter.server.lanes import Lane
+from nomad_exporter.http_server.http import HTTPError, Request, Respond, Response
+from nomad_exporter.http_server.lanes import Lane
 from nomad_exporter.web.resting_clients import end_rests
 from nomad_exporter.web.route import Handler, HandlerResult, Route
 from nomad_exporter.web.routes import ROUTES

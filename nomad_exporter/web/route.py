@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Hashable
 from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.server.http import Request, Response
+from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.web.site import Site
 
 HandlerResult = Response | Awaitable[Response]
@@ -43,7 +43,7 @@ class Route:
     lane: str = ""
     """The name of the lane in which the handler runs. If empty, the handler runs on the event loop.
 
-    A lane runs slow handlers one at a time, outside the event loop (see ``server/lanes.py``).
+    A lane runs slow handlers one at a time, outside the event loop (see ``http_server/lanes.py``).
     """
     is_slow: Callable[[Site, Request], bool] = lambda *_: True
     """Returns whether a request needs the lane. The handler of any other request runs on the event loop."""

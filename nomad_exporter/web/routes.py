@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.web.bridge import bridge
 from nomad_exporter.web.health import quorum, verdict
 from nomad_exporter.web.health_jobs import jobs

@@ -7,17 +7,17 @@ from dataclasses import replace
 from functools import lru_cache
 from itertools import chain
 
+from nomad_exporter.agents.judge.cluster import ClusterState
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.evaluations import evaluate_agents, evaluate_clusters
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.findings import to_findings
-from nomad_exporter.conclusions.situation import Situation, situation_of_fleet
+from nomad_exporter.http_server.http import Request, Response
 from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_problems, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
-from nomad_exporter.server.http import Request, Response
-from nomad_exporter.verdicts.cluster import ClusterState
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.findings import to_findings
+from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
+from nomad_exporter.situation.situation import Situation, situation_of_fleet
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 

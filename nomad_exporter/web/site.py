@@ -8,15 +8,15 @@ from dataclasses import KW_ONLY, dataclass, field
 
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.events import DatedEvent
-from nomad_exporter.conclusions.knowledge import Knowledge
-from nomad_exporter.conclusions.pace import Pacer
-from nomad_exporter.conclusions.problems.sightings import Sightings
+from nomad_exporter.events.event import DatedEvent
 from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.sightings import Sightings
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.situation.knowledge import Knowledge
+from nomad_exporter.situation.pace import Pacer
 
 Entries = tuple[Entry[Rendered], ...]
 """Agents as the store holds them: each with its snapshot and its rendered metrics."""

@@ -10,9 +10,9 @@ from importlib.resources import files
 from typing import TYPE_CHECKING, Any
 
 from nomad_exporter import __version__
+from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from nomad_exporter.base.text import printable
-from nomad_exporter.server.http import HTML, Request, Response
-from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
+from nomad_exporter.http_server.http import HTML, Request, Response
 
 if TYPE_CHECKING:
     from jinja2 import Environment

@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nodes.read.source import NODE_LIST
 from nomad_exporter.nodes.subject import NODES
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.raft_configuration import RAFT_SERVERS_LIMIT
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURCES, Reply
-from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.situation.fleet_state import FleetState, next_state
 from tests.support.hostile import HEALTHY_SERVER, autopilot_body, configuration, members_body, peers, server_body
 from tests.support.pages import NOW, get, handle, site_of
 from tests.support.regions import ANY_SERVER, region_store

@@ -13,12 +13,11 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check import reports
 from nomad_exporter.cli.check.result import format_json
-from nomad_exporter.conclusions.differences import find_differences
-from nomad_exporter.conclusions.fleet_state import FleetState, next_state
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.metrics.render import render_agent
 from nomad_exporter.nomad.agent import Address, Agent
@@ -26,7 +25,8 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.schedule.timetable import PollOutcome, ScheduledPoll, Timetable
-from nomad_exporter.verdicts.thresholds import Thresholds
+from nomad_exporter.situation.differences import find_differences
+from nomad_exporter.situation.fleet_state import FleetState, next_state
 from nomad_exporter.web.routes import ROUTES
 from nomad_sim.setup import Setup
 from tests.support.answers import HEALTHY, health

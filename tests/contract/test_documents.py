@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS
+from nomad_exporter.agents.judge.report import check_state
 from nomad_exporter.agents.poller import poll
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.store import Store
@@ -26,8 +28,6 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES
 from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.reports.report import Report, to_dict
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS
-from nomad_exporter.verdicts.report import check_state
 from nomad_sim.faults import FAULTS
 from tests.support import fleets
 from tests.support.answers import FakeWire

@@ -14,7 +14,7 @@ import pytest
 from nomad_exporter.agents.poller import Poller, Wire
 from nomad_exporter.agents.store import Store
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.events import Event
+from nomad_exporter.events.event import Event
 from nomad_exporter.metrics.render import Rendered, render_agent
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.client.tls import Certificates

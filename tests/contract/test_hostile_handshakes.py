@@ -13,7 +13,7 @@ import pytest
 import requests
 import trustme
 
-from nomad_exporter.server.connection_limit import MAX_CONNECTIONS
+from nomad_exporter.http_server.connection_limit import MAX_CONNECTIONS
 from tests.support.agents import refusing
 from tests.support.exporter import Exporter, running
 from tests.support.profiles import share

@@ -6,8 +6,8 @@ from typing import NamedTuple
 import pytest
 import yaml
 
-from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.jobs.judge.states import Condition, JobState
+from nomad_exporter.problems.kinds import Kind
 from tests.support.profiles import share
 from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem
 from tools.catalogue import FAMILY_NAMES

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 
 import pytest
 
+from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.nomad.agent import Credentials, Secret
-from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.pages import AT, replay
 from tests.support.recordings import Situation, situations
 

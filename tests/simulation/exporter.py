@@ -8,7 +8,7 @@ from functools import partial
 
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.app.runtime import Runtime
-from nomad_exporter.server.http import HTTPError, Response
+from nomad_exporter.http_server.http import HTTPError, Response
 from nomad_exporter.web.routes import ROUTES
 from nomad_sim.model.agents import Agent
 from tests.simulation.configuration import Configuration, load

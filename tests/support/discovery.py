@@ -11,9 +11,6 @@ from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Store
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.kinds import Severity
-from nomad_exporter.conclusions.situation import whole_situation
 from nomad_exporter.discovery.cluster import with_seeds
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.refresh import refresh
@@ -26,6 +23,9 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.kinds import Severity
+from nomad_exporter.situation.situation import whole_situation
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time
 from tests.support.model_poller import ModelTransport

@@ -11,6 +11,11 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.quorum.view import View, build_view
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
 from nomad_exporter.agents.transitions import apply
@@ -29,11 +34,6 @@ from nomad_exporter.nomad.models import (
     Role,
 )
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.quorum.view import View, build_view
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.verdicts.verdict import Verdict
 from tests.support.answers import HEALTHY, REFUSED, START, agent, health
 
 AT = START

@@ -14,6 +14,7 @@ from prometheus_client import Metric
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as parse_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.metrics.formats import Format
@@ -27,7 +28,6 @@ from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, SOURC
 from nomad_exporter.nomad.sources.health import STALE_PATH
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body
 from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, get, handle, page_of, poll_wanted

@@ -8,7 +8,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.http_server.http import Response
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.read.model import (
@@ -24,8 +26,6 @@ from nomad_exporter.jobs.read.model import (
 )
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.job_facts import loop
 from tests.support.pages import NOW, fleet, get, handle

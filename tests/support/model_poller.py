@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.replication import REPLICATION_SECONDS
 from nomad_exporter.agents.store import Store
@@ -13,8 +15,6 @@ from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.http import ApiResponse
 from nomad_sim.api.routes import NomadApi
 from nomad_sim.model.agents import State

@@ -6,10 +6,13 @@ import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller, poll
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Entry, Store
 from nomad_exporter.base.clock import Instant
+from nomad_exporter.http_server.http import Request, Respond, Response
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_page
 from nomad_exporter.metrics.render import Rendered, render_agent
@@ -21,9 +24,6 @@ from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.store import RegionStore
-from nomad_exporter.server.http import Request, Respond, Response
-from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent

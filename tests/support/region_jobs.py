@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
@@ -15,7 +16,6 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.site import Site
 from tests.support.pages import NOW, recorded, store_of
 

@@ -12,6 +12,10 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states, cluster_verdict
+from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.live import live
+from nomad_exporter.agents.judge.ready import ready
 from nomad_exporter.base.credential_files import CredentialError
 from nomad_exporter.config import parsers
 from nomad_exporter.config.raw import RawSettings
@@ -21,10 +25,6 @@ from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nomad.client.classification import classify
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.verdicts.cluster import ClusterState, cluster_states, cluster_verdict
-from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.live import live
-from nomad_exporter.verdicts.ready import ready
 from tests.support.answers import health
 from tests.support.fleets import AT, THRESHOLDS, Fleet, after_poll, client, cluster, leaderless
 from tests.support.pages import NOW

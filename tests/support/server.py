@@ -27,9 +27,9 @@ LONG_TIMEOUT = 3 * PATIENCE
 PROGRAM = """
 import asyncio, pathlib, sys
 from nomad_exporter.config.web_current import load_web_config
-from nomad_exporter.server.listen import Listen, listen
-from nomad_exporter.server.protocol import Protocol
-from nomad_exporter.server.uvicorn import Listener, serve
+from nomad_exporter.http_server.listen import Listen, listen
+from nomad_exporter.http_server.protocol import Protocol
+from nomad_exporter.http_server.uvicorn import Listener, serve
 
 class ConfiguredProtocol(Protocol):
     header_seconds = float(sys.argv[2])

@@ -6,8 +6,8 @@ from typing import Any
 
 from nomad_exporter.config.parsers import AgentUrl
 from nomad_exporter.config.settings import SETTINGS, Settings
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.server.listen import Listen
 
 HTTP = Address("http", "nomad.example.org", 4646)
 

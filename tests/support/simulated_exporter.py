@@ -12,11 +12,11 @@ from typing import Any
 from nomad_exporter.app.exporter import Exporter
 from nomad_exporter.base import durations
 from nomad_exporter.config.model import Config, build_config
+from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.client.tls import Certificates
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import Reply
-from nomad_exporter.server.http import Response
 from tests.simulation.loop import Loop
 from tests.simulation.runtime import runtime_on
 from tests.support.answers import agent

@@ -7,13 +7,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.findings import Finding, to_findings
-from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.problems.sightings import Sightings
-from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.verdicts.cluster import cluster_states
-from nomad_exporter.verdicts.evaluate import evaluate
+from nomad_exporter.agents.judge.cluster import cluster_states
+from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.findings import Finding, to_findings
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.sightings import Sightings
+from nomad_exporter.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
 from tests.support.pages import NOW

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from nomad_exporter.server.asgi import request_response
-from nomad_exporter.server.http import Request, Response
-from nomad_exporter.server.listen import Listen, listen
-from nomad_exporter.server.uvicorn import Listener, serve
+from nomad_exporter.http_server.asgi import request_response
+from nomad_exporter.http_server.http import Request, Response
+from nomad_exporter.http_server.listen import Listen, listen
+from nomad_exporter.http_server.uvicorn import Listener, serve
 
 if __name__ == "__main__":
     pages = {f"/{file.name}": Response(200, file.read_bytes()) for file in Path(sys.argv[1]).iterdir()}

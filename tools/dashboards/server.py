@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grafana_foundation_sdk.models import units
 
-from nomad_exporter.verdicts.reasons import Question
+from nomad_exporter.agents.judge.reasons import Question
 from tools.dashboards.board import LEADER_CHANGES, RESTARTS, Board, Row
 from tools.dashboards.panels.graphs import graph, timeline
 from tools.dashboards.panels.tables import Label, Value, table

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES
-from nomad_exporter.verdicts.cluster import ClusterStatus
 from tools.dashboards.queries import with_label
 
 

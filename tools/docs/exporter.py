@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Any
 
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, ReasonRow
 from nomad_exporter.base import durations
 from nomad_exporter.cli import entry
-from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.config.intervals import LONG_INTERVALS
 from nomad_exporter.config.settings import AGENT, DISCOVER, SECTIONS, SETTINGS, Setting
 from nomad_exporter.jobs.judge.causes import CAUSES
@@ -20,7 +20,7 @@ from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake, MistakeRow
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, ReasonRow
+from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES
 from tools.docs.limits import INTERNAL_LIMITS, LIMITS, Limit

@@ -8,10 +8,10 @@ from typing import Any
 from nomad_exporter.agents import snapshot
 from nomad_exporter.app import open_files
 from nomad_exporter.base import backoff, credential_files, durations, log_queue, repeats
-from nomad_exporter.changes import limits as log_limits
-from nomad_exporter.conclusions import pace
 from nomad_exporter.config import load, yaml
 from nomad_exporter.discovery import client_search, discoverer
+from nomad_exporter.events import limits as log_limits
+from nomad_exporter.http_server import connection_limit, protocol
 from nomad_exporter.jobs.checks import consul
 from nomad_exporter.jobs.checks import nomad as nomad_checks
 from nomad_exporter.jobs.judge import cron, cron_dialect
@@ -31,7 +31,7 @@ from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, autopilot, format_size, health, members
 from nomad_exporter.schedule import timetable
-from nomad_exporter.server import connection_limit, protocol
+from nomad_exporter.situation import pace
 from nomad_exporter.web import management, responder
 from tools.catalogue import ALL_SOURCES, MAIN_REQUESTS
 

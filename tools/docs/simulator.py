@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_sim.faults import FAULTS, Fault
 from nomad_sim.incidents.catalogue import INCIDENTS
 from nomad_sim.incidents.scenario import Incident

@@ -8,20 +8,24 @@ from itertools import chain, product
 import click
 
 from nomad_exporter.agents.events import AgentChange
+from nomad_exporter.agents.judge.cluster import COUNTED_STATES, ClusterStatus
+from nomad_exporter.agents.judge.evaluate import AgentState
+from nomad_exporter.agents.judge.quorum.count import EvidenceSource
+from nomad_exporter.agents.judge.quorum.state import VoterHealth
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.restarts import PROOFS
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base import logs
-from nomad_exporter.changes.events import Kind
-from nomad_exporter.changes.limits import TRUNCATED
 from nomad_exporter.cli import entry
 from nomad_exporter.cli.init import alerts_file
 from nomad_exporter.cli.options import EnvOnlyOption
-from nomad_exporter.conclusions.events import CLUSTER_EVENT, VERDICT_KINDS
-from nomad_exporter.conclusions.problems.faults import Fault
 from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
+from nomad_exporter.events.event import Kind
+from nomad_exporter.events.limits import TRUNCATED
+from nomad_exporter.http_server.tls import CURVES
 from nomad_exporter.jobs.events import JobChange
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.jobs.judge.states import Condition, JobState
@@ -35,13 +39,9 @@ from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
+from nomad_exporter.problems.faults import Fault
 from nomad_exporter.reports.report import CheckState
-from nomad_exporter.server.tls import CURVES
-from nomad_exporter.verdicts.cluster import COUNTED_STATES, ClusterStatus
-from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.quorum.count import EvidenceSource
-from nomad_exporter.verdicts.quorum.state import VoterHealth
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
+from nomad_exporter.situation.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.web.routes import ROUTES
 from tests.support.answers import AGENT as AN_AGENT
 from tools.catalogue import ALL_SOURCES, FAMILIES, all_labels

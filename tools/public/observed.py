@@ -15,10 +15,12 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.store import Store
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.reports import check
 from nomad_exporter.cli.check.result import Result, format_json, format_text
+from nomad_exporter.http_server.http import JSON, Response
 from nomad_exporter.jobs.report.answer import JobsReport, report_jobs
 from nomad_exporter.jobs.report.output import format_jobs_json, format_jobs_lines
 from nomad_exporter.jobs.report.selection import select_jobs
@@ -27,8 +29,6 @@ from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH, SELF, SOURCES
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.reports.report import CheckState
-from nomad_exporter.server.http import JSON, Response
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_exporter.web.middleware import PUBLIC_KEYS
 from nomad_exporter.web.routes import PROBE_ROUTES, ROUTES
 from tests.support.answers import agent

@@ -8,6 +8,13 @@ from dataclasses import replace
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.report import build_cluster_report, clusters_with_quorum
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.failures import (
@@ -22,13 +29,6 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, Agent
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS
 from nomad_exporter.reports.report import Report
-from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus, cluster_states, cluster_verdict
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.quorum.server import NO_CONFIGURATION
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import build_cluster_report, clusters_with_quorum
-from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.verdicts.verdict import Verdict
 
 
 def report_clusters(evaluations: Sequence[Evaluation], now: Instant, thresholds: Thresholds) -> list[Report]:

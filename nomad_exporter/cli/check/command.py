@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, job_option_value, select
 from nomad_exporter.cli.check.variables import without_unused_discovery
 from nomad_exporter.cli.errors import print_error, print_warnings
@@ -29,7 +30,6 @@ from nomad_exporter.config.model import Config
 from nomad_exporter.config.raw import RawSettings, locate
 from nomad_exporter.config.settings import SETTINGS
 from nomad_exporter.discovery.trust import Seed
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 if TYPE_CHECKING:
     from nomad_exporter.jobs.report.answer import JobsReport

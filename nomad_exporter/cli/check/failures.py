@@ -7,14 +7,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question, VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict, in_brackets
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import MAX_LISTED, format_list, shorten
 from nomad_exporter.cli.check.polls import NOT_POLLED
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict, in_brackets
 
 NO_TIME_REMEDY = Remedy("Raise --timeout, or check fewer agents at a time, so that every poll has enough time.")
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import format_list
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.nodes.judge.all_nodes import judge_nodes
@@ -13,8 +15,6 @@ from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nodes.read.model import Nodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict
 
 _NOTED = (NodeCondition.LOST, NodeCondition.DISCONNECTED, NodeCondition.INELIGIBLE, NodeCondition.DRAINING)
 """The conditions that get a note, the worst first."""

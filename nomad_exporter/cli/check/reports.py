@@ -8,6 +8,13 @@ from typing import Any
 
 from msgspec import structs
 
+from nomad_exporter.agents.judge.details import NOMAD_HEALTH
+from nomad_exporter.agents.judge.evaluate import Evaluation, evaluate
+from nomad_exporter.agents.judge.live import failed_poll_verdict, is_answered_by_another
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.report import build_report
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import Verdict, in_brackets
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.cli.check.clusters import group_by_cluster, report_clusters, report_clusters_without_servers
@@ -23,17 +30,10 @@ from nomad_exporter.cli.check.failures import (
 )
 from nomad_exporter.cli.check.nodes import ListedNodes
 from nomad_exporter.cli.check.result import Result
-from nomad_exporter.conclusions.silent_clients import with_advice
 from nomad_exporter.nomad.agent import Agent, shared_names
 from nomad_exporter.nomad.sources import HEALTH, AgentSource, enabled_sources
 from nomad_exporter.reports.report import Report
-from nomad_exporter.verdicts.details import NOMAD_HEALTH
-from nomad_exporter.verdicts.evaluate import Evaluation, evaluate
-from nomad_exporter.verdicts.live import failed_poll_verdict, is_answered_by_another
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import build_report
-from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.verdicts.verdict import Verdict, in_brackets
+from nomad_exporter.situation.silent_clients import with_advice
 
 _BEFORE_ANY_POLL = Instant(float("-inf"), float("-inf"))
 

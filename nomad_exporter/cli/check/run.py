@@ -6,6 +6,7 @@ import time
 from dataclasses import replace
 from functools import cache
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.base import clock
 from nomad_exporter.cli.check import collect, reports
 from nomad_exporter.cli.check.budget import polling_seconds
@@ -15,7 +16,6 @@ from nomad_exporter.cli.check.search import Search
 from nomad_exporter.cli.check.selection import Selection, agents_to_poll, require_agents
 from nomad_exporter.cli.check.wait import wait
 from nomad_exporter.cli.errors import print_warnings
-from nomad_exporter.verdicts.thresholds import Thresholds
 
 
 def run_check(

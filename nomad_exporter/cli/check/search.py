@@ -8,6 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import replace
 
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.report import build_gap_report
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import now
 from nomad_exporter.base.text import format_list, list_known
 from nomad_exporter.cli.check.nodes import ListedNodes, explain_unpolled, list_nodes
@@ -24,9 +27,6 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.reports.report import Report
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.report import build_gap_report
-from nomad_exporter.verdicts.verdict import Verdict
 
 DISCOVERY_SHARE = 0.5
 """The share of an attempt's time that discovery may take. The polls get the rest."""

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 import click
 
+from nomad_exporter.agents.judge.reasons import JOBS_QUESTION, Question
 from nomad_exporter.base.text import list_known
 from nomad_exporter.config.model import Config
 from nomad_exporter.discovery.trust import Seed
 from nomad_exporter.nomad.agent import Agent, shared_names
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION, Question
 
 
 @dataclass(frozen=True, slots=True)

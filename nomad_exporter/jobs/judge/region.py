@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.model import Obstacle
@@ -12,7 +13,6 @@ from nomad_exporter.jobs.read.source import OBSTACLES
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.verdict import describe_failure
 
 
 class GapReason(StrEnum):

@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from nomad_exporter.agents.judge.reasons import JOBS_QUESTION
 from nomad_exporter.base.text import MAX_KNOWN
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.jobs.report.answer import JobsReport
@@ -13,7 +14,6 @@ from nomad_exporter.jobs.report.entries import deployment_details, job_labels
 from nomad_exporter.jobs.report.survey import Survey
 from nomad_exporter.reports.lines import join_lines, remedy_lines, report_lines
 from nomad_exporter.reports.report import to_dict
-from nomad_exporter.verdicts.reasons import JOBS_QUESTION
 
 
 def jobs_to_dict(report: JobsReport) -> Mapping[str, Any]:

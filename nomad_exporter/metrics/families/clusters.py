@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TypeVar
 
+from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus
+from nomad_exporter.agents.judge.quorum.state import QuorumState
 from nomad_exporter.metrics.family import Family, Samples, one, states, with_leading_labels
 from nomad_exporter.nomad.stats import Number
-from nomad_exporter.verdicts.cluster import ClusterState, ClusterStatus
-from nomad_exporter.verdicts.quorum.state import QuorumState
 
 L = TypeVar("L", bound=str)
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
 from nomad_exporter.base.text import truncate
-from nomad_exporter.conclusions.problems.findings import Finding
 from nomad_exporter.metrics.family import Family, Samples
 from nomad_exporter.metrics.formats import format_label, format_value
 from nomad_exporter.nomad.job_meta import meta_label
+from nomad_exporter.problems.findings import Finding
 
 MAX_TEXT_LENGTH = 1000
 """The maximum length of a summary or a remedy. By default, Mimir accepts label values of up to 2,048 bytes."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.family import Family, Samples, one
 from nomad_exporter.nomad.sources import SELF, Source
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.reasons import Question
 
 
 class AgentAtScrape(NamedTuple):

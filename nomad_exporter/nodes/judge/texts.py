@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.live import DISCONNECTED_REMEDY
 from nomad_exporter.nodes.judge.conditions import NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode
 from nomad_exporter.nodes.read.node import Driver
 from nomad_exporter.reports.remedy import Remedy, nomad_command
-from nomad_exporter.verdicts.live import DISCONNECTED_REMEDY
 
 NO_REPAIR = "The client needs no repair."
 

@@ -11,14 +11,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.events import AgentChange, ChangedMember, FailedSource, NewLeader
+from nomad_exporter.agents.judge.cluster import ClusterStatus
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.changes.events import DatedEvent, Event
+from nomad_exporter.events.event import DatedEvent, Event
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.verdicts.cluster import ClusterStatus
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict
 from nomad_exporter.web.status.names import Names
 
 RESTART_SECONDS = 60.0

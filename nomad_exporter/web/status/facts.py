@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.ready import apply_lag
+from nomad_exporter.agents.judge.verdict import humanize
 from nomad_exporter.agents.replication import stored_index
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.nodes.judge.texts import describe_node
 from nomad_exporter.nomad.models import AgentSelf
 from nomad_exporter.nomad.sources import SELF
-from nomad_exporter.verdicts.evaluate import Evaluation
-from nomad_exporter.verdicts.ready import apply_lag
-from nomad_exporter.verdicts.verdict import humanize
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.machines import ListedNode, Machine
 from nomad_exporter.web.status.names import cluster_name

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
-from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Severity
-from nomad_exporter.conclusions.problems.problem import Problem
 from nomad_exporter.jobs.judge.causes import describe_trouble
+from nomad_exporter.problems.kinds import NOT_MONITORED, Severity
+from nomad_exporter.problems.problem import Problem
 from nomad_exporter.web.status.names import region_name
 
 MAX_NAMES = 3

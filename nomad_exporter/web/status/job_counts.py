@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from nomad_exporter.base.text import format_count
-from nomad_exporter.conclusions.statuses import JobStatus, job_status
 from nomad_exporter.jobs.judge.region import JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJobs
 from nomad_exporter.jobs.read.check_results import GroupChecks, RegionChecks
+from nomad_exporter.situation.statuses import JobStatus, job_status
 from nomad_exporter.web.status.times import age_text
 
 

@@ -7,9 +7,6 @@ from dataclasses import dataclass
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.situation import situation_without_clients
 from nomad_exporter.jobs.events import about_job
 from nomad_exporter.jobs.judge.causes import describe_trouble
 from nomad_exporter.jobs.judge.deployments import describe_deployment
@@ -18,6 +15,9 @@ from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_f
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Group, Job, JobKind, Runs, Schedule
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import situation_without_clients
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
 from nomad_exporter.web.status.jobs import JobRow, ListedJob, job_row

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.fleet_state import FleetState
-from nomad_exporter.conclusions.statuses import JobStatus, job_status
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.subject import JOBS
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.situation.fleet_state import FleetState
+from nomad_exporter.situation.statuses import JobStatus, job_status
 from nomad_exporter.web.status.strips import JOB_LABELS, Strip, build_strip
 
 _TONES = (*Tone, None)

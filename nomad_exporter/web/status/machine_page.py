@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.situation import Situation
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import Situation
 from nomad_exporter.web.site import Site
 from nomad_exporter.web.status.facts import machine_facts
 from nomad_exporter.web.status.machines import Machine

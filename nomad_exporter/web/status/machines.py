@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.conclusions.silent_clients import node_id_of
-from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.conclusions.statuses import MachineStatus, agent_status, node_status
+from nomad_exporter.agents.judge.evaluate import Evaluation
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.evaluate import Evaluation
+from nomad_exporter.situation.silent_clients import node_id_of
+from nomad_exporter.situation.situation import Situation
+from nomad_exporter.situation.statuses import MachineStatus, agent_status, node_status
 
 _ONLY_CLIENT = frozenset({Role.CLIENT})
 _ONLY_SERVER = frozenset({Role.SERVER})

@@ -6,7 +6,7 @@ import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
-from nomad_exporter.server.http import HTTPError
+from nomad_exporter.http_server.http import HTTPError
 from nomad_exporter.web.status.jobs import ListedJob
 from nomad_exporter.web.status.machines import Machine
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.conclusions.problems.find import find_problems
-from nomad_exporter.conclusions.situation import Situation, with_roles
+from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.evaluate import AgentState, Evaluation
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.situation.situation import Situation, with_roles
 from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
 from nomad_exporter.web.status.jobs import JobRow, find_jobs, job_row

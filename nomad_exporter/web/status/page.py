@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from nomad_exporter.agents.judge.evaluate import AgentState
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.region_jobs import of_clusters
-from nomad_exporter.conclusions.situation import (
+from nomad_exporter.http_server.http import Request, Response
+from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.situation.region_jobs import of_clusters
+from nomad_exporter.situation.situation import (
     Situation,
     in_clusters,
     situation_of_agents,
     whole_situation,
 )
-from nomad_exporter.jobs.report.selection import JobSelection, select_jobs
-from nomad_exporter.nomad.models import Role
-from nomad_exporter.server.http import Request, Response
-from nomad_exporter.verdicts.evaluate import AgentState
 from nomad_exporter.web.route import Route
 from nomad_exporter.web.selection import enum_parameter, first_value, select_agents, selected_clusters
 from nomad_exporter.web.site import Site

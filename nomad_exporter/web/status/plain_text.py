@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
+from nomad_exporter.agents.judge.reasons import Question
+from nomad_exporter.agents.judge.report import build_report
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable, truncate
+from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.reports.lines import report_lines, to_plain_text
 from nomad_exporter.reports.report import worst_first
-from nomad_exporter.server.http import Response
-from nomad_exporter.verdicts.reasons import Question
-from nomad_exporter.verdicts.report import build_report
-from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.job_page import JobPage
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList

@@ -9,11 +9,11 @@ from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
+from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.conclusions.problems.kinds import Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.verdicts.tone import Tone, worst_tone
+from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import Situation
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import duration_text

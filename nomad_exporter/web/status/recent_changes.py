@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, shorten
-from nomad_exporter.changes.events import DatedEvent, Event
+from nomad_exporter.events.event import DatedEvent, Event
 from nomad_exporter.nomad.agent import AgentKey
 from nomad_exporter.web.status.episodes import (
     Episode,

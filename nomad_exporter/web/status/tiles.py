@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
-from nomad_exporter.conclusions.problems.kinds import NOT_MONITORED, Kind, Severity
-from nomad_exporter.conclusions.problems.problem import Problem
-from nomad_exporter.conclusions.situation import Situation
-from nomad_exporter.conclusions.statuses import Status
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.problems.kinds import NOT_MONITORED, Kind, Severity
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import Situation
+from nomad_exporter.situation.statuses import Status
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.jobs import ListedJob
 from nomad_exporter.web.status.machines import Machine

@@ -6,7 +6,7 @@ import json
 from collections.abc import Collection
 from math import inf
 
-from nomad_exporter.server.http import Response
+from nomad_exporter.http_server.http import Response
 from nomad_sim.model import gossip
 from nomad_sim.model.agents import Agent, State
 from tests.simulation import limits

@@ -14,7 +14,7 @@ from nomad_exporter.agents.events import AgentChange
 from nomad_exporter.agents.poller import Poller, PollGroup, log_poll, sources_to_poll
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
-from nomad_exporter.changes.events import Event
+from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import Agent, Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Check, Role

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.evaluate import evaluate
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
 from nomad_exporter.nomad.agent import Agent, Tls
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
-from nomad_exporter.verdicts.evaluate import evaluate
-from nomad_exporter.verdicts.reasons import Question
 from tests.support.answers import HEALTHY, START, agent, health
 from tests.support.fleets import THRESHOLDS, gossip, raft, self_answer
 

@@ -24,8 +24,8 @@ from nomad_exporter.agents.events import (
 from nomad_exporter.agents.history import Transition, TransitionKey
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.transitions import apply
-from nomad_exporter.changes.events import Event
-from nomad_exporter.changes.limits import TRUNCATED
+from nomad_exporter.events.event import Event
+from nomad_exporter.events.limits import TRUNCATED
 from nomad_exporter.nomad.agent import RECOVERY_ANSWERS
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, AgentSelf, Check, Member, Members, Role

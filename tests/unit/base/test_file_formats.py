@@ -22,9 +22,9 @@ from nomad_exporter.base.file_formats import CERTIFICATE, find_pem_cause
 from nomad_exporter.config import parsers, yaml
 from nomad_exporter.config.credentials import check_credentials
 from nomad_exporter.config.errors import ConfigError
+from nomad_exporter.http_server.tls import ServerTls, TlsError, build_context
 from nomad_exporter.nomad.agent import Address, Agent, Tls
 from nomad_exporter.nomad.client.token_form import read_token
-from nomad_exporter.server.tls import ServerTls, TlsError, build_context
 
 CA = trustme.CA()
 CERT, KEY = CA.cert_pem.bytes(), CA.private_key_pem.bytes()

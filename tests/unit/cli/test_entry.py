@@ -22,8 +22,8 @@ from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError, DocumentError
 from nomad_exporter.config.model import Config
 from nomad_exporter.config.settings import SETTINGS
+from nomad_exporter.http_server.listen import Listen, listen
 from nomad_exporter.nomad.agent import Address
-from nomad_exporter.server.listen import Listen, listen
 from tests.support.exporter import environment, run, running
 from tests.support.sentences import (
     HAS_PLACEHOLDER,

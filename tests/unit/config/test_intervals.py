@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.config import parsers
 from nomad_exporter.config.intervals import PollConfig, requests_per_second
 from nomad_exporter.config.model import Config, build_config
 from nomad_exporter.nomad.agent import Agent
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.settings import HTTP, settings
 
 

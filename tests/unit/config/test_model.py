@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.config import parsers
 from nomad_exporter.config.errors import ConfigError
 from nomad_exporter.config.model import Config, build_agent, build_config, default_name
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import Address, Agent, Credentials, Proxy, Secret, Tls
-from nomad_exporter.server.listen import Listen
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.settings import HTTP, settings
 
 HTTPS = Address("https", "nomad.example.org", 4646)

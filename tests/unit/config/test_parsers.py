@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from nomad_exporter.config import parsers
+from nomad_exporter.http_server.listen import Listen
 from nomad_exporter.nomad.agent import Address, Secret
-from nomad_exporter.server.listen import Listen
 from tests.support.sentences import NOT_A_COUNT, NOT_A_PATH
 
 

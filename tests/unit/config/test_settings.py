@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.config.settings import SECTIONS, SETTINGS, Setting, Settings
 from nomad_exporter.nomad.agent import Address, Secret
-from nomad_exporter.verdicts.thresholds import Thresholds
 
 SECRETS = [setting for setting in SETTINGS.values() if setting.is_secret]
 PUBLIC = [setting for setting in SETTINGS.values() if not setting.is_secret]

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.discovery.clones import MAX_ASKED, SILENCE_SECONDS, SUSPICION_SECONDS
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure
+from nomad_exporter.problems.kinds import Kind
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher, seed
 

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.judge.ready import ready as ready_verdict
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.discovery.gaps import find_refusals
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import HEALTH
-from nomad_exporter.verdicts.ready import ready as ready_verdict
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, VerdictReason
 from nomad_sim.versions import VERSIONS
 from tests.support.clusters import calm_cluster, elected_cluster, server_setups
 from tests.support.discovery import Watcher, seed

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.changes.events import Event
+from nomad_exporter.events.event import Event
 from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.jobs.judge.region import GapReason, RegionJobs
 from nomad_exporter.jobs.read.model import DeploymentStatus, Ending, Group, Job, Outcome

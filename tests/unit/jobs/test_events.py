@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from nomad_exporter.agents.events import AgentChange, poll_event
-from nomad_exporter.changes.limits import MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
-from nomad_exporter.changes.log import MAX_RECENT
+from nomad_exporter.events.limits import MAX_EQUAL_LINES, MAX_LINES, WINDOW_SECONDS
+from nomad_exporter.events.log import MAX_RECENT
 from nomad_exporter.jobs.read.model import Group, Job
 from tests.support.answers import AGENT
 from tests.support.region_jobs import deploying, given_up, read, service
@@ -40,7 +40,7 @@ class Region(Watched):
 
 @pytest.fixture
 def region() -> Iterator[Region]:
-    with recorded_log("nomad_exporter.changes.log") as records:
+    with recorded_log("nomad_exporter.events.log") as records:
         yield Region(records)
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.changes.events import Kind
-from nomad_exporter.changes.limits import MAX_LINES
-from nomad_exporter.changes.log import ChangeLog
+from nomad_exporter.events.event import Kind
+from nomad_exporter.events.limits import MAX_LINES
+from nomad_exporter.events.log import ChangeLog
 from nomad_exporter.nodes.differences import compare_nodes
 from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
@@ -60,7 +60,7 @@ def test_region_is_remembered_while_it_is_unread_and_monitored() -> None:
 def lines_after(*reads: JudgedNodes) -> list[dict[str, str]]:
     """Return the fields of the lines that a change log writes for these reads, all within one instant."""
     watched = Watched()
-    with recorded_log("nomad_exporter.changes.log") as records:
+    with recorded_log("nomad_exporter.events.log") as records:
         for nodes in reads:
             watched.nodes = {REGION: nodes}
             watched.watch.check()

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Poller
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.agents.store import Store
@@ -27,7 +28,6 @@ from nomad_exporter.nomad.sources import SELF, Reply, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
 from nomad_exporter.schedule.timetable import PollOutcome
-from nomad_exporter.verdicts.thresholds import Thresholds
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import bring_to_rest, calm_cluster, followers, pass_time
 from tests.support.model_poller import ModelTransport

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.verdicts.reasons import VerdictReason
 from tests.support.pages import NOW, fleet, get, handle, site_of
 
 REASONS = sorted({*VerdictReason, *FailureReason})

@@ -7,7 +7,7 @@ from urllib.parse import urljoin
 
 import pytest
 
-from nomad_exporter.server.http import Response
+from nomad_exporter.http_server.http import Response
 from nomad_exporter.web.routes import ROUTES
 from tests.support.pages import NOW, fleet, get, handle, site_of
 from tools.docs.runbooks import to_html, to_text

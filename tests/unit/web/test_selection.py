@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.server.http import HTTPError
+from nomad_exporter.http_server.http import HTTPError
 from nomad_exporter.web.selection import select_agent, select_agents
 from tests.support.pages import NOW, fleet, get, site_of
 

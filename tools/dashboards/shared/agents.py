@@ -5,7 +5,7 @@ from __future__ import annotations
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.verdicts.reasons import VERDICT_REASONS, Question
+from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, Question
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Label, Value, since, table
 from tools.dashboards.queries import AGENT, OF_MONITORED, OF_REGION, WHOLE_RANGE, limited, single, with_copy, with_label

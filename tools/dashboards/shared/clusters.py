@@ -5,7 +5,7 @@ from __future__ import annotations
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.verdicts.cluster import ClusterStatus
+from nomad_exporter.agents.judge.cluster import ClusterStatus
 from tools.dashboards.panels.frame import BELOW
 from tools.dashboards.panels.graphs import timeline
 from tools.dashboards.panels.tables import Label

@@ -9,8 +9,8 @@ from __future__ import annotations
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
-from nomad_exporter.conclusions.problems.kinds import Kind
 from nomad_exporter.jobs.judge.states import Condition
+from nomad_exporter.problems.kinds import Kind
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label

@@ -6,8 +6,8 @@ from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models import units
 from grafana_foundation_sdk.models.dashboard import Panel
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.replication import QUEUE_CAPACITY
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.queries import AGENT
 from tools.dashboards.shared import needs

@@ -10,6 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from nomad_exporter.agents.judge.verdict import in_brackets
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.text import format_list
 from nomad_exporter.cli.check.clusters import group_by_cluster, guess_region
@@ -22,7 +23,6 @@ from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
 from nomad_exporter.nomad.sources.leader import LEADER
 from nomad_exporter.reports.remedy import Remedy
-from nomad_exporter.verdicts.verdict import in_brackets
 
 SOURCES = (HEALTH, LEADER, SELF, MEMBERS)
 """The sources to poll. Only the first two must be answered; the others add the names of the regions."""

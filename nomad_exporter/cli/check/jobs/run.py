@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
+from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.app.open_files import raise_file_limit
 from nomad_exporter.base import clock, logs
@@ -43,7 +44,6 @@ from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.mistakes import RUN_INIT
 from nomad_exporter.reports.remedy import NO_REMEDY, Remedy
-from nomad_exporter.verdicts.reasons import Question
 
 SEARCH_SHARE = 0.5
 """The largest share of an attempt's time that finding the agents may take. The reads get the rest."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.poller import Wire
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Clock
@@ -16,7 +17,6 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
 from nomad_exporter.reports.report import Report
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import HEALTHY, agent, health
 from tests.support.fleets import AT, Fleet, after_poll, gossip, raft, self_answer
 

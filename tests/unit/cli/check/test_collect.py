@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Clock
 from nomad_exporter.cli.check.budget import Budget
@@ -19,7 +20,6 @@ from nomad_exporter.nomad.failures import Failure
 from nomad_exporter.nomad.models import AgentSelf, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Reply, Source
 from nomad_exporter.reports.report import CheckState, Report
-from nomad_exporter.verdicts.reasons import VerdictReason
 from tests.support.answers import AGENT, FakeClock, FakeWire, agent, self_body
 from tests.support.fleets import gossip, self_answer
 from tests.unit.cli.check.once import ALL, HEALTHY_SERVER, ONCE, TIMED_OUT

@@ -6,6 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import describe_failure
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.cli.check.command import AGENT_QUESTIONS
 from nomad_exporter.cli.check.failures import NO_TIME_REMEDY
@@ -15,9 +18,6 @@ from nomad_exporter.nomad.failures import FAILURE_REASONS, Failure, FailureReaso
 from nomad_exporter.nomad.models import Check, Role
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
 from nomad_exporter.reports.report import CheckState
-from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.thresholds import Thresholds
-from nomad_exporter.verdicts.verdict import describe_failure
 from tests.support.answers import GATEWAY, HEALTHY, REFUSED, agent, health
 from tests.support.fleets import AT, NO_LEADER, after_poll, autopilot, client, cluster, self_answer
 from tests.unit.cli.check.once import (

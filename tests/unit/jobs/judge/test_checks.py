@@ -4,7 +4,7 @@ import dataclasses
 
 import pytest
 
-from nomad_exporter.conclusions.problems.kinds import Kind
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.judge.check_gaps import OMISSIONS
 from nomad_exporter.jobs.judge.one_job import judge_job
@@ -20,8 +20,8 @@ from nomad_exporter.jobs.read.model import PlacementReason
 from nomad_exporter.jobs.report.answer import report_jobs
 from nomad_exporter.jobs.report.output import jobs_to_dict
 from nomad_exporter.jobs.report.selection import select_jobs
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.reports.report import CheckState
-from nomad_exporter.verdicts.tone import Tone
 from nomad_exporter.web.status.job_counts import describe_jobs
 from tests.support.answers import REFUSED
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, service, system, trouble

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from nomad_exporter.agents.judge.cluster import ClusterState, cluster_states
+from nomad_exporter.agents.judge.evaluate import AgentState, evaluate
 from nomad_exporter.metrics.families.clusters import CLUSTERS
 from nomad_exporter.metrics.formats import render_family
-from nomad_exporter.verdicts.cluster import ClusterState, cluster_states
-from nomad_exporter.verdicts.evaluate import AgentState, evaluate
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead
 
 LABELS = 'nomad_cluster="default",nomad_region="unknown"'

@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.evaluate import evaluate_agent
+from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Reading, Snapshot
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.metrics.families.verdicts import VERDICTS, AgentAtScrape
@@ -13,8 +15,6 @@ from nomad_exporter.nomad.agent import Address, Agent
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import AgentSelf, Members, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, Source
-from nomad_exporter.verdicts.evaluate import evaluate_agent
-from nomad_exporter.verdicts.thresholds import Thresholds
 from tests.support.answers import agent as agent_called
 from tests.support.fleets import AT as FLEET_AT
 from tests.support.fleets import Fleet, after_poll, client, cluster, dead, evaluate_fleet, leaderless

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from nomad_exporter.conclusions.region_nodes import NodesGap
 from nomad_exporter.jobs.judge.region import GapReason
 from nomad_exporter.nodes.read.node import Drain
 from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.situation.region_nodes import NodesGap
 from nomad_exporter.web.status.machines import find_machines
 from nomad_sim.options import Options
 from tests.simulation.incidents.demo import SimulatedDemo

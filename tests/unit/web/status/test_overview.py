@@ -6,16 +6,16 @@ from typing import Any
 
 import pytest
 
+from nomad_exporter.agents.judge.evaluate import AgentState
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.snapshot import Reading
 from nomad_exporter.agents.store import Store
-from nomad_exporter.conclusions.situation import in_clusters, whole_situation
-from nomad_exporter.conclusions.statuses import MachineStatus
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import Check, Health, HealthAnswer, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, SOURCES
-from nomad_exporter.verdicts.evaluate import AgentState
-from nomad_exporter.verdicts.reasons import VerdictReason
-from nomad_exporter.verdicts.tone import Tone
+from nomad_exporter.situation.situation import in_clusters, whole_situation
+from nomad_exporter.situation.statuses import MachineStatus
 from nomad_exporter.web.status.overview import MAX_ROWS, Overview, build_overview
 from nomad_exporter.web.status.rows import ClusterRow, FailedPoll, MachineRow
 from nomad_exporter.web.status.times import Moment

@@ -9,11 +9,13 @@ import pytest
 from msgspec import structs
 
 from nomad_exporter.agents.events import AgentChange, ChangedMember, FailedSource, NewLeader, about_agent, poll_event
+from nomad_exporter.agents.judge.cluster import ClusterStatus
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.changes.events import DatedEvent, Event, Kind
-from nomad_exporter.changes.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
-from nomad_exporter.changes.log import ChangeLog
-from nomad_exporter.conclusions.events import about_cluster, cluster_kind, verdict_event
+from nomad_exporter.events.event import DatedEvent, Event, Kind
+from nomad_exporter.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
+from nomad_exporter.events.log import ChangeLog
 from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.events import JobChange, about_job
 from nomad_exporter.jobs.judge.region import RegionJobs
@@ -21,9 +23,7 @@ from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
-from nomad_exporter.verdicts.cluster import ClusterStatus
-from nomad_exporter.verdicts.reasons import Question, VerdictReason
-from nomad_exporter.verdicts.verdict import Verdict
+from nomad_exporter.situation.events import about_cluster, cluster_kind, verdict_event
 from nomad_exporter.web.status.names import Names
 from nomad_exporter.web.status.recent_changes import MAX_CHANGES, ChangeRow, recent_changes
 from tests.support import fleets

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from nomad_exporter.verdicts.reasons import OUTAGE_RECOVERY_GUIDE
+from nomad_exporter.agents.judge.reasons import OUTAGE_RECOVERY_GUIDE
 from tests.support.clusters import pass_time
 from tests.support.discovery import Watcher
 from tests.support.html_pages import rows_of, tiles_of

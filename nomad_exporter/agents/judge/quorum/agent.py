@@ -1,0 +1,118 @@
+"""The quorum verdict about any agent: find out which server or client the agent is, and ask the matching rule."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple
+
+from nomad_exporter.agents.attribution import is_answer_of
+from nomad_exporter.agents.judge.live import find_missing_polls
+from nomad_exporter.agents.judge.quorum.client import KnownServers, client_verdict
+from nomad_exporter.agents.judge.quorum.group import find_raft_groups
+from nomad_exporter.agents.judge.quorum.server import quorum_verdict, server_verdict
+from nomad_exporter.agents.judge.quorum.state import QuorumState, build_quorum_state
+from nomad_exporter.agents.judge.quorum.view import UnseenServer, View, build_unseen_server, build_view
+from nomad_exporter.agents.judge.ready import find_identity_problem
+from nomad_exporter.agents.judge.reasons import Question, VerdictReason
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.judge.verdict import Verdict, in_brackets
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.models import Role
+from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.reports.remedy import Remedy
+
+CORRECT_ROLE = Remedy(
+    "If the agent is a server, correct its role or server_name in --config.file. Otherwise check the agent: a client "
+    "must not report Raft stats."
+)
+"""The remedy if an agent is configured as a client and reports that it is a server."""
+
+
+CORRECT_ADDRESS = Remedy(
+    "If the server was just replaced, ask again in a minute. Otherwise compare the agent's name and address in the "
+    "configuration with nomad server members, and correct them."
+)
+"""The remedy if a listed agent has the name of one discovered server, but answers as a different server."""
+
+
+class ServerQuorum(NamedTuple):
+    """The view of one server, and the quorum state of its Raft group."""
+
+    view: View
+    quorum_state: QuorumState | None
+
+
+def server_quorums(
+    fleet: Iterable[Snapshot], agents: Collection[AgentKey], now: Instant, thresholds: Thresholds
+) -> Mapping[AgentKey, ServerQuorum]:
+    """Return the view and the quorum state of each server that is in a Raft group with one of the ``agents``.
+
+    A server without a view is missing from the result.
+    """
+    views = []
+    unseen_by_cluster: dict[str, list[UnseenServer]] = defaultdict(list)
+    clusters_with_unidentified = set()
+    for snapshot in fleet:
+        view = build_view(snapshot, now, thresholds)
+        if view:
+            views.append(view)
+            continue
+        unseen = build_unseen_server(snapshot)
+        if unseen:
+            unseen_by_cluster[snapshot.agent.cluster].append(unseen)
+        if _is_unidentified(snapshot):
+            clusters_with_unidentified.add(snapshot.agent.cluster)
+
+    quorums: dict[AgentKey, ServerQuorum] = {}
+    for group in find_raft_groups(views):
+        cluster = group[0].cluster
+        is_asked_about = any((cluster, view.agent) in agents for view in group)
+        if not is_asked_about:
+            continue
+        has_unidentified = cluster in clusters_with_unidentified
+        state = build_quorum_state(group, thresholds, has_unidentified, unseen_by_cluster[cluster])
+        for view in group:
+            quorums[cluster, view.agent] = ServerQuorum(view, state)
+    return quorums
+
+
+def _is_unidentified(snapshot: Snapshot) -> bool:
+    """Return whether an agent without a view is listed in the configuration and may be one of the voters."""
+    # This includes an agent that is configured as a client and has not confirmed that: its role may be a mistake.
+    return not snapshot.agent.is_discovered and snapshot.roles != {Role.CLIENT}
+
+
+def agent_verdict(
+    snapshot: Snapshot, server: ServerQuorum | None, known_servers: KnownServers, now: Instant, thresholds: Thresholds
+) -> Verdict:
+    """Return whether an agent may be stopped.
+
+    ``server`` is None unless the agent is a server with a view. ``known_servers`` matters only for a client.
+    """
+    problem = find_missing_polls(Question.QUORUM, snapshot, now, thresholds)
+    if problem:
+        return problem
+    problem = find_identity_problem(Question.QUORUM, snapshot)
+    if problem:
+        return problem
+    if snapshot.roles == {Role.CLIENT}:
+        return client_verdict(snapshot, known_servers)
+    if snapshot[SELF].last is None:
+        return quorum_verdict(VerdictReason.STARTING, "/v1/agent/self has not been polled yet.")
+    if snapshot.agent.is_client and Role.SERVER in snapshot.roles:
+        message = "The agent reports that it is a server, but it is configured as a client."
+        return quorum_verdict(VerdictReason.UNKNOWN, message, CORRECT_ROLE)
+    if server is None:
+        failure = snapshot[SELF].failure
+        message = f"The agent has not yet reported its cluster in /v1/agent/self{in_brackets(failure)}."
+        remedy = Remedy(failure_remedy(failure)) if failure else None
+        return quorum_verdict(VerdictReason.UNKNOWN, message, remedy, named_failure=failure)
+    expected = snapshot.agent.registration
+    if expected and not is_answer_of(expected, server.view.agent_self):
+        message = f"Do not stop: the agent is meant to be {expected.name}, but another server answers at its address."
+        return quorum_verdict(VerdictReason.SEVERAL_AGENTS, message, CORRECT_ADDRESS)
+    return server_verdict(server.view, server.quorum_state, thresholds)

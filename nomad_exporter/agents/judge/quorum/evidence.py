@@ -1,0 +1,201 @@
+"""The evidence about each voter: whether the voter is healthy, why it is lost, or why that is unknown.
+
+Many functions here have three results: True for proven healthy, False for proven unhealthy, and None for not known.
+``leader`` is always the fresh view of the group's leader. It is None if the leader is not monitored or not known.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from enum import StrEnum
+
+from nomad_exporter.agents.judge.quorum.count import Evidence, EvidenceSource, quorum_size
+from nomad_exporter.agents.judge.quorum.lookup import ServerLookup
+from nomad_exporter.agents.judge.quorum.view import View
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.nomad.models import RaftServer, server_key
+
+MISSING_EVIDENCE: Mapping[EvidenceSource, str] = {
+    EvidenceSource.GOSSIP: "no server reports its members",
+    EvidenceSource.DIRECT: "no poll proves it healthy and up to date",
+    EvidenceSource.AUTOPILOT: "autopilot reports nothing new",
+}
+"""Why a voter is unknown, by the source that has no answer."""
+
+NO_RESPONSE_YET = "no response, although gossip reports no failure"
+"""Why a discovered server is unknown if it has never answered. It may have just died, or it may listen elsewhere."""
+
+
+class Loss(StrEnum):
+    """Why a voter is lost, which means that it acknowledges no entry. The value completes a message: "s2 is …"."""
+
+    UNRESPONSIVE = "not responding"
+    FORGOTTEN = "not in gossip any more"
+    LAGGING = "not storing new entries"
+    HANGING = "not applying entries"
+
+
+def collect_evidence(
+    voter: RaftServer, authoritative: View, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
+) -> Evidence:
+    """Return what each source that should know a ``voter`` of the ``authoritative`` view says about the voter."""
+    evidence = {EvidenceSource.GOSSIP: _gossip_evidence(voter, lookup)}
+
+    views = lookup.views_at_address_of(voter)
+    unseen = lookup.unseen_server(voter)
+    if views:
+        evidence[EvidenceSource.DIRECT] = _direct_evidence(voter, views, authoritative, leader, thresholds)
+    elif unseen and unseen.is_lost:
+        evidence[EvidenceSource.DIRECT] = False
+    elif unseen or lookup.has_unidentified:
+        # The voter is or may be a monitored agent, so the polls of that agent must confirm it.
+        evidence[EvidenceSource.DIRECT] = None
+
+    # If the exporter polls both the voter and its leader, these polls prove more than autopilot does. Then autopilot
+    # counts only when it calls the voter unhealthy.
+    is_polled_with_leader = bool(views and leader)
+    if thresholds.autopilot and (not is_polled_with_leader or voter.id in lookup.autopilot_unhealthy):
+        evidence[EvidenceSource.AUTOPILOT] = _autopilot_evidence(voter, lookup)
+    return evidence
+
+
+def _gossip_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
+    """Return whether the voter is alive in the gossip of every witness, or None if no witness reports its members.
+
+    A witness is a healthy server with a credible view.
+    """
+    if lookup.alive_for_all is None:
+        return None
+    return server_key(voter) in lookup.alive_for_all
+
+
+def _direct_evidence(
+    voter: RaftServer, views: Sequence[View], authoritative: View, leader: View | None, thresholds: Thresholds
+) -> bool | None:
+    """Return whether all ``views`` at the voter's address prove that the voter is healthy and keeps up."""
+    unconfirming = [view for view in views if not view.confirms(voter, authoritative)]
+    # A view that does not confirm the voter speaks against the voter, unless the view's polls prove nothing at all.
+    if any(not view.is_unproven for view in unconfirming):
+        return False
+    if unconfirming:
+        return None
+    results = {_keeps_up(view, leader, thresholds) for view in views}
+    if False in results:
+        return False
+    if None in results:
+        return None
+    return True
+
+
+def _keeps_up(server: View, leader: View | None, thresholds: Thresholds) -> bool | None:
+    """Return whether a server stores and applies what its leader commits, or None if that is not known."""
+    own_log = server.replication
+    if own_log is None:
+        return None
+    leader_log = leader.replication if leader else None
+
+    # Proofs of a fault come first.
+    if own_log.is_hanging or own_log.lagging_answers >= thresholds.lagging_answers:
+        return False
+    if leader_log and own_log.lacks_entries_of(leader_log):
+        return False
+
+    # A suspicion of a fault is enough to keep the server from counting.
+    if own_log.may_hang or own_log.lagging_answers:
+        return None
+    if leader_log and own_log.may_have_delayed(leader_log):
+        return None
+
+    if own_log.is_compared or server is leader:
+        # A follower's newest answer was compared with its leader's commit index, and no entry was missing.
+        return True
+    if leader_log is None:
+        # There is no log to compare with. So autopilot must vouch for the server, unless gossip alone is trusted.
+        return True if thresholds.autopilot or thresholds.trust_gossip else None
+    # The answer could not be compared when it arrived, as happens right after the exporter's start or in an election.
+    # Missing entries prove no fault now, because a busy leader may have committed them after the server answered.
+    return True if own_log.has_stored(leader_log) else None
+
+
+def _autopilot_evidence(voter: RaftServer, lookup: ServerLookup) -> bool | None:
+    """Return whether every autopilot answer calls the voter healthy, or None if the answers are missing or outdated."""
+    if lookup.autopilot_healthy is None:
+        return None
+    if voter.id not in lookup.autopilot_healthy:
+        return False
+    if voter.id in lookup.autopilot_outdated:
+        return None
+    return True
+
+
+def find_lost(
+    authoritative: View, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
+) -> Mapping[RaftServer, Loss]:
+    """Return the voters of the ``authoritative`` view that acknowledge no entry, each with the cause.
+
+    A voter that has a view is judged by the exporter's polls. Any other voter is also judged by gossip.
+    """
+    lost_by_polls = {}
+    lost_in_gossip = {}
+    may_be_new = authoritative.stable_since is None
+    for voter in authoritative.voters:
+        polled_loss = _find_loss_by_polls(voter, leader, lookup, thresholds)
+        if polled_loss:
+            lost_by_polls[voter] = polled_loss
+        gossip_loss = _find_loss_in_gossip(voter, lookup, may_be_new)
+        if gossip_loss:
+            lost_in_gossip[voter] = gossip_loss
+
+    lost = lost_by_polls | lost_in_gossip
+    total = len(set(authoritative.voters))
+    if total - len(lost) < quorum_size(total):
+        # The gossip comes from servers that reach their leader, so a quorum exists. Gossip that denies this is old.
+        return lost_by_polls
+    return lost
+
+
+def _find_loss_by_polls(
+    voter: RaftServer, leader: View | None, lookup: ServerLookup, thresholds: Thresholds
+) -> Loss | None:
+    """Return why the exporter's polls show that a voter is lost, or None if they do not."""
+    views = lookup.views_of(voter)
+    if not views:
+        unseen = lookup.unseen_server(voter)
+        return Loss.UNRESPONSIVE if unseen and unseen.is_lost else None
+    if all(view.is_unresponsive for view in views):
+        return Loss.UNRESPONSIVE
+    if any(view.replication and view.replication.is_hanging for view in views):
+        return Loss.HANGING
+    if any(_keeps_up(view, leader, thresholds) is False for view in views):
+        return Loss.LAGGING
+    return None
+
+
+def _find_loss_in_gossip(voter: RaftServer, lookup: ServerLookup, may_be_new: bool) -> Loss | None:
+    """Return why a voter without a view is lost if no witness has it alive in gossip. Otherwise return None.
+
+    ``may_be_new`` says that the Raft configuration has just changed, so gossip may not have reported the voter yet.
+    """
+    key = server_key(voter)
+    has_gossip = lookup.alive_for_all is not None
+    if lookup.views_of(voter) or not has_gossip or key in lookup.alive_for_some:
+        return None
+    if may_be_new or key in lookup.present_for_some:
+        return Loss.UNRESPONSIVE
+    return Loss.FORGOTTEN
+
+
+def find_doubt(voter: RaftServer, evidence: Evidence, lookup: ServerLookup) -> str:
+    """Return why a voter is neither proven healthy nor reported unhealthy, as a part of a message."""
+    unseen = lookup.unseen_server(voter)
+    if unseen and unseen.is_unresponsive:
+        return NO_RESPONSE_YET
+    replications = [view.replication for view in lookup.views_of(voter) if view.replication]
+    if any(replication.may_hang for replication in replications):
+        return "its state machine may hang"
+    if any(replication.lagging_answers for replication in replications):
+        return "it seems to store no new entries"
+    silent_sources = sorted(source for source, is_healthy in evidence.items() if is_healthy is None)
+    if silent_sources:
+        return ", ".join(MISSING_EVIDENCE[source] for source in silent_sources)
+    return "gossip is the only evidence"

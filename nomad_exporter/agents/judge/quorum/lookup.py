@@ -1,0 +1,155 @@
+"""The lookup of servers: what the views of a Raft group report, indexed by server.
+
+Without the lookup, every voter would have to be compared with every view and with every member of gossip.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TypeVar
+
+from nomad_exporter.agents.judge.quorum.group import RaftGroup, credible_views
+from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
+from nomad_exporter.nomad.models import Autopilot, Member, RaftServer, ServerKey, member_keys, server_key
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class ServerLookup:
+    """What the views of a Raft group report about each server.
+
+    Gossip and autopilot count only if they come from a *witness*: a healthy server with a credible view.
+    """
+
+    names: Mapping[ServerKey, str]
+    views: Mapping[ServerKey, Sequence[View]]
+    """The views, by each key that can identify their server."""
+    unseen: Mapping[ServerKey, UnseenServer]
+    """The discovered servers without a view, by each key that can identify them."""
+    has_unidentified: bool
+    """Whether a listed agent may be a server but has no view. It may be any voter that seems to be unmonitored."""
+
+    alive_for_all: frozenset[ServerKey] | None
+    """The members that are alive in the gossip of every witness; None if no witness reports its members."""
+    alive_for_some: frozenset[ServerKey]
+    """The members that are alive in the gossip of at least one witness."""
+    present_for_some: frozenset[ServerKey]
+    """The members that at least one witness reports with any status except ``left``."""
+
+    autopilot_healthy: frozenset[str] | None
+    """The IDs of the voters that are healthy in every autopilot answer; None if no witness has such an answer."""
+    autopilot_unhealthy: frozenset[str]
+    """The IDs of the servers that are unhealthy in at least one autopilot answer."""
+    autopilot_outdated: frozenset[str]
+    """The IDs of the servers for which at least one autopilot answer only repeats an old last contact."""
+
+    def name(self, server: RaftServer) -> str:
+        """Return the name under which ``server`` is monitored. Fall back to its name in gossip, then to its address."""
+        unseen = self.unseen_server(server)
+        if unseen:
+            return unseen.agent
+        return self.names.get(server_key(server), server.address)
+
+    def views_of(self, server: RaftServer) -> Sequence[View]:
+        """Return the views of ``server``. A server that is monitored under several names has several views."""
+        return self.views.get(server_key(server), ())
+
+    def unseen_server(self, server: RaftServer) -> UnseenServer | None:
+        """Return what discovery knows of ``server``, or None if the server has a view or was not discovered."""
+        if self.views_of(server):
+            return None
+        return self.unseen.get(server_key(server))
+
+    def views_at_address_of(self, server: RaftServer) -> Sequence[View]:
+        """Return the views of ``server``, and of any server that has taken over its address. A view may occur twice."""
+        by_address = self.views.get(("address", server.address), ())
+        by_id = self.views.get(("id", server.id), ())
+        return [*by_address, *by_id]
+
+
+def build_lookup(group: RaftGroup, has_unidentified: bool, unseen: Iterable[UnseenServer]) -> ServerLookup:
+    """Index what the views of a group report. ``ServerLookup`` explains ``has_unidentified`` and ``unseen``."""
+    witnesses = [view for view in credible_views(group) if view.is_healthy]
+    # Each of these lists has one set for each witness that has a fresh answer.
+    alive = []
+    present = []
+    autopilot_healthy = []
+    autopilot_unhealthy = []
+    autopilot_outdated = []
+    for witness in witnesses:
+        if witness.gossip:
+            members = witness.gossip.members
+            alive.append(_keys_of(member for member in members if member.status == "alive"))
+            present.append(_keys_of(member for member in members if member.status != "left"))
+        if witness.autopilot:
+            healthy_ids, unhealthy_ids = _split_by_health(witness.autopilot)
+            autopilot_healthy.append(healthy_ids)
+            autopilot_unhealthy.append(unhealthy_ids)
+            autopilot_outdated.append(witness.repeated_contacts)
+    return ServerLookup(
+        names=_names_by_key(group),
+        views=_views_by_key(group),
+        unseen={key: server for server in unseen for key in server.keys},
+        has_unidentified=has_unidentified,
+        alive_for_all=_intersection(alive),
+        alive_for_some=_union(alive),
+        present_for_some=_union(present),
+        autopilot_healthy=_intersection(autopilot_healthy),
+        autopilot_unhealthy=_union(autopilot_unhealthy),
+        autopilot_outdated=_union(autopilot_outdated),
+    )
+
+
+def _names_by_key(group: RaftGroup) -> Mapping[ServerKey, str]:
+    """Return the name of each server. The name of a monitored agent takes precedence over a name in gossip."""
+    names: dict[ServerKey, str] = {}
+    for view in group:
+        for key in _own_keys(view):
+            names.setdefault(key, view.agent)
+    for view in group:
+        for member in view.members:
+            for key in member_keys(member):
+                names.setdefault(key, member.name)
+    return names
+
+
+def _views_by_key(group: RaftGroup) -> Mapping[ServerKey, Sequence[View]]:
+    views: dict[ServerKey, list[View]] = defaultdict(list)
+    for view in group:
+        for key in _own_keys(view):
+            views[key].append(view)
+    return views
+
+
+def _own_keys(view: View) -> Sequence[ServerKey]:
+    """Return the keys that can identify the server which reports ``view``."""
+    member = view.agent_self.member
+    if member is None:
+        return ()
+    return member_keys(member)
+
+
+def _keys_of(members: Iterable[Member]) -> frozenset[ServerKey]:
+    return frozenset(key for member in members for key in member_keys(member))
+
+
+def _split_by_health(autopilot: Autopilot) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the IDs of the healthy voters, and the IDs of the unhealthy servers."""
+    servers = {server.id: server for server in autopilot.servers}.values()
+    healthy_ids = frozenset(server.id for server in servers if server.healthy and server.voter)
+    unhealthy_ids = frozenset(server.id for server in servers if not server.healthy)
+    return healthy_ids, unhealthy_ids
+
+
+def _intersection(sets: Sequence[frozenset[T]]) -> frozenset[T] | None:
+    """Return the items that all sets share, or None if there are no sets."""
+    if not sets:
+        return None
+    return frozenset.intersection(*sets)
+
+
+def _union(sets: Sequence[frozenset[T]]) -> frozenset[T]:
+    return frozenset().union(*sets)

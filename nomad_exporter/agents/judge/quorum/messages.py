@@ -1,0 +1,80 @@
+"""The messages of quorum verdicts: how many voters are healthy, and why the other voters are not."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+
+from nomad_exporter.agents.judge.quorum.count import is_unhealthy
+from nomad_exporter.agents.judge.quorum.evidence import Loss
+from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.models import RaftServer
+
+_NOT_READY = "not ready"
+"""The condition of a voter that is unhealthy but not lost."""
+
+_CONDITIONS = (*Loss, _NOT_READY)
+"""The conditions of unhealthy voters, in the order in which a message names them."""
+
+
+def describe_voters(state: QuorumState, effect: str = "") -> str:
+    """Format a message such as "1 of 3 voters healthy, 2 needed; EFFECT (s1, s2 are not responding)."."""
+    count = state.count
+    message = f"{count.healthy} of {count.total} voters healthy, {count.quorum_size} needed"
+    if state.expected and state.expected > count.total:
+        message += f", {state.expected} expected"
+    if effect:
+        message += f"; {effect}"
+    return _end_with_causes(message, state)
+
+
+def describe_unmonitored(state: QuorumState) -> str:
+    """Format the message about a group whose state is unknown only because it ``has_too_few_monitored``."""
+    total = state.count.total
+    monitored = total - len(state.unmonitored)
+    return (
+        f"The exporter monitors only {monitored} of {total} voters, so it cannot confirm that the others are healthy "
+        f"(not monitored: {format_names(state, state.unmonitored)})."
+    )
+
+
+def describe_stall(state: QuorumState) -> str:
+    """Format the message about a leader that cannot commit its entries."""
+    return _end_with_causes("Too few voters acknowledge the leader's entries, so the cluster takes no writes", state)
+
+
+def _end_with_causes(message: str, state: QuorumState) -> str:
+    """End a sentence, and add in brackets which voters are not proven healthy and why."""
+    causes = _describe_unhealthy_voters(state) + _describe_unknown_voters(state)
+    if not causes:
+        return f"{message}."
+    return f"{message} ({'; '.join(causes)})."
+
+
+def _describe_unhealthy_voters(state: QuorumState) -> list[str]:
+    """Return one phrase for each condition of unhealthy voters, such as "s1, s2 are not responding"."""
+    voters_by_condition: dict[str, list[RaftServer]] = defaultdict(list)
+    for voter, evidence in state.evidence.items():
+        if is_unhealthy(evidence):
+            voters_by_condition[state.lost.get(voter, _NOT_READY)].append(voter)
+    phrases = []
+    for condition in _CONDITIONS:
+        voters = voters_by_condition.get(condition)
+        if voters:
+            verb = "is" if len(voters) == 1 else "are"
+            phrases.append(f"{format_names(state, voters)} {verb} {condition}")
+    return phrases
+
+
+def _describe_unknown_voters(state: QuorumState) -> list[str]:
+    """Return one phrase for each doubt about voters, such as "s2, s3 unknown: gossip is the only evidence"."""
+    voters_by_doubt: dict[str, list[RaftServer]] = defaultdict(list)
+    for voter, doubt in state.unknown.items():
+        voters_by_doubt[doubt].append(voter)
+    return [f"{format_names(state, voters)} unknown: {doubt}" for doubt, voters in voters_by_doubt.items()]
+
+
+def format_names(state: QuorumState, voters: Iterable[RaftServer]) -> str:
+    """Format the sorted names of ``voters`` as a list for a message."""
+    return format_list(sorted(state.names[voter] for voter in voters))

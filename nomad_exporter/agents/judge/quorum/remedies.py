@@ -1,0 +1,114 @@
+"""The remedies of quorum verdicts that fit the situation better than the general remedy of the reason.
+
+A function returns None if the general remedy in ``VERDICT_REASONS`` applies.
+"""
+
+from __future__ import annotations
+
+from nomad_exporter.agents.judge.quorum.count import EvidenceSource
+from nomad_exporter.agents.judge.quorum.evidence import NO_RESPONSE_YET, Loss
+from nomad_exporter.agents.judge.quorum.messages import format_names
+from nomad_exporter.agents.judge.quorum.state import QuorumState
+from nomad_exporter.agents.judge.reasons import LAST_RESORT
+from nomad_exporter.base.text import format_list
+from nomad_exporter.nomad.models import RaftServer
+from nomad_exporter.reports.remedy import Remedy, nomad_command
+
+MONITOR_WHOLE_CLUSTER = (
+    "To monitor the whole cluster, add --nomad.discover, or an entry under discover if --config.file lists your agents."
+)
+
+LIST_EVERY_SERVER = Remedy(
+    f"{MONITOR_WHOLE_CLUSTER} Until then, check that every server responds (nomad server members) before you stop one."
+)
+"""The remedy if the exporter monitors too few servers of a cluster."""
+
+
+REPAIR_EACH_SERVER = Remedy(
+    "Stop no server that works. Check the disk (df -h) and the log of each server. Repair those that store or apply "
+    "nothing, one after the other."
+)
+"""The remedy if every server responds, and too few acknowledge entries."""
+
+
+def evidence_remedy(state: QuorumState) -> Remedy | None:
+    """Return a specific remedy for a verdict that lacks evidence, or None."""
+    all_evidence = state.evidence.values()
+    monitored_voters = [evidence for evidence in all_evidence if EvidenceSource.DIRECT in evidence]
+    has_autopilot = any(EvidenceSource.AUTOPILOT in evidence for evidence in all_evidence)
+    if len(monitored_voters) <= 1 and not has_autopilot:
+        return LIST_EVERY_SERVER
+    return silent_voters_remedy(state)
+
+
+def silent_voters_remedy(state: QuorumState) -> Remedy | None:
+    """Return the remedy for discovered voters that have never answered, or None if there are none."""
+    silent = [voter for voter, doubt in state.unknown.items() if doubt == NO_RESPONSE_YET]
+    if not silent:
+        return None
+    return Remedy(
+        f"Stop no server. Check that Nomad runs on {format_names(state, silent)} (systemctl status nomad), because "
+        "gossip needs up to a minute to notice a failure. If Nomad runs there, list the address of its HTTP API under "
+        "agents in --config.file."
+    )
+
+
+def lost_quorum_remedy(state: QuorumState) -> Remedy:
+    """Return the remedy for a lost quorum. It names only the lost voters, because the others just lack a leader."""
+    sentences = ["Stop no server that works."]
+    absent = _lost_voters(state, Loss.UNRESPONSIVE, Loss.FORGOTTEN)
+    if absent:
+        sentences.append(
+            f"Bring back {format_names(state, absent)}: check Nomad there (systemctl status nomad), then the network "
+            "from the other servers and from the exporter."
+        )
+    stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
+    if stuck:
+        sentences.append(f"Check the disk (df -h) and the log of {format_names(state, stuck)}.")
+    others = [voter for voter in state.evidence if voter not in state.lost]
+    if others:
+        sentences.append(f"Do not restart {format_names(state, others)}.")
+    return Remedy(" ".join([*sentences, LAST_RESORT]))
+
+
+def shortage_remedy(state: QuorumState) -> Remedy | None:
+    """Return a specific remedy for too few healthy voters, or None if it is not known what they lack."""
+    forgotten = _lost_voters(state, Loss.FORGOTTEN)
+    if forgotten:
+        commands = "; ".join(_remove_peer_command(voter, state.region) for voter in forgotten)
+        advice = (
+            f"Do not stop the server. Gossip does not know {format_names(state, forgotten)} any more. Bring back what "
+            "can return. Only if a server is gone for good, remove it from Raft."
+        )
+        return Remedy(advice, commands, is_action=True)
+    stuck = _lost_voters(state, Loss.LAGGING, Loss.HANGING)
+    if stuck:
+        names = format_names(state, stuck)
+        return Remedy(
+            f"Do not stop the server. Check the disk (df -h) and the log of {names}, then restart {names} first."
+        )
+    # Autopilot soon removes a dead server from the voters. That must not change the advice.
+    silent = [state.names[voter] for voter in _lost_voters(state, Loss.UNRESPONSIVE)] or state.absent
+    if silent:
+        return _bring_back(format_list(sorted(silent)))
+    if state.count.healthy < state.count.total:
+        return None
+    if state.count.total < (state.expected or 0):
+        return _bring_back("the servers that are missing (nomad server members)")
+    return Remedy(
+        "Do not stop the server. Every voter is healthy, but there are too few: add servers, for three at least."
+    )
+
+
+def _bring_back(servers: str) -> Remedy:
+    return Remedy(f"Do not stop any server that responds. Bring back {servers} first, or add new servers.")
+
+
+def _lost_voters(state: QuorumState, *losses: Loss) -> list[RaftServer]:
+    return [voter for voter, loss in state.lost.items() if loss in losses]
+
+
+def _remove_peer_command(voter: RaftServer, region: str) -> str:
+    # Below Raft protocol 3, the ID is the address.
+    option = "peer-address" if voter.id == voter.address else "peer-id"
+    return nomad_command("operator raft remove-peer", region=region, options={option: voter.id})

@@ -1,0 +1,277 @@
+"""The quorum state: the voters and the leader of a Raft group, and what is known about their health."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from functools import cached_property
+
+from nomad_exporter.agents.judge.quorum.conflicts import has_conflict, has_lasting_conflict
+from nomad_exporter.agents.judge.quorum.count import (
+    Evidence,
+    EvidenceSource,
+    VoterCount,
+    basis,
+    count_voters,
+    is_proven_healthy,
+    is_unhealthy,
+)
+from nomad_exporter.agents.judge.quorum.evidence import MISSING_EVIDENCE, Loss, collect_evidence, find_doubt, find_lost
+from nomad_exporter.agents.judge.quorum.group import MAX_CONFIGURATIONS, RaftGroup, authoritative_view, other_views
+from nomad_exporter.agents.judge.quorum.leader import Leader, find_elected_leader, find_leader
+from nomad_exporter.agents.judge.quorum.lookup import ServerLookup, build_lookup
+from nomad_exporter.agents.judge.quorum.view import UnseenServer, View
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.models import Member, RaftServer, ServerKey, member_keys, server_key
+
+
+class VoterHealth(StrEnum):
+    """The health of a voter in metrics and reports: proven healthy, lost, or neither.
+
+    These words differ from ``count.py``. A voter that is reported unhealthy but is not lost is ``UNKNOWN`` here.
+    """
+
+    HEALTHY = "healthy"
+    UNHEALTHY = "unhealthy"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True, kw_only=True)
+class QuorumState:
+    """The state of a Raft group, judged by the Raft configuration of its authoritative view.
+
+    An *unhealthy* voter is one that any source reports unhealthy, for example during an election. A *lost* voter is
+    worse off: it acknowledges no entry. Unhealthy voters forbid a stop, but only lost voters prove a loss of quorum.
+    """
+
+    count: VoterCount
+    evidence: Mapping[RaftServer, Evidence]
+    """The evidence about each voter."""
+    is_current: bool = True
+    """Whether the authoritative view is fresh. The last known Raft configuration is kept, however old."""
+    region: str = ""
+    """The region that the authoritative view reports."""
+    names: Mapping[RaftServer, str] = field(default_factory=dict)
+    """The name of each voter."""
+    lost: Mapping[RaftServer, Loss] = field(default_factory=dict)
+    """The voters that acknowledge no entry, each with the cause."""
+    unknown: Mapping[RaftServer, str] = field(default_factory=dict)
+    """The voters that are neither proven healthy nor reported unhealthy, each with the reason for the doubt."""
+    basis: EvidenceSource | None = None
+    """The weakest evidence source that a healthy voter depends on."""
+    leader: str = ""
+    """The name of the leader; empty if no healthy leader is known."""
+    hanging_leader: RaftServer | None = None
+    """The leader, if its state machine hangs. The cluster takes no writes until this server is stopped."""
+    is_stalled: bool = False
+    """Whether the leader has been unable to commit an entry for so long that it must have lost its majority."""
+    may_be_stalled: bool = False
+    """Whether an uncommitted entry is at least a second old, or of unknown age. The cause may be only a slow disk."""
+    has_conflict: bool = False
+    """Whether healthy servers contradict each other."""
+    has_lasting_conflict: bool = False
+    """Whether healthy servers contradict each other in a way that an election does not explain."""
+    expected: int | None = None
+    """The number of servers in ``bootstrap_expect``."""
+    agents: frozenset[str] = frozenset()
+    """The names of the group's monitored servers."""
+    absent: tuple[str, ...] = ()
+    """Those of ``agents`` that do not respond and are no voters, as after autopilot has removed a dead server."""
+    elected: Leader | None = None
+    """The leader of the newest term that a server reports. This leader may be unhealthy."""
+    oldest_evidence_age: float | None = None
+    """The age in seconds of the oldest answer to ``health`` that proves a server healthy."""
+    confirmed_at: Mapping[RaftServer, Instant | None] = field(default_factory=dict)
+    """The voters that are proven healthy, each with the arrival of the answer to ``health`` that confirmed it."""
+    changed_at: Instant | None = None
+    """When a healthy server last reported a change, such as an election."""
+    alternatives: tuple[QuorumState, ...] = ()
+    """One more state for each other set of voters that a healthy server reports. A stop must be safe in all states."""
+
+    @cached_property
+    def voters_by_health(self) -> Mapping[VoterHealth, int]:
+        """The number of voters by health. Only lost voters count as unhealthy here."""
+        return {
+            VoterHealth.HEALTHY: self.count.healthy,
+            VoterHealth.UNHEALTHY: len(self.lost),
+            VoterHealth.UNKNOWN: self.count.total - self.count.healthy - len(self.lost),
+        }
+
+    @property
+    def unmonitored(self) -> list[RaftServer]:
+        """The voters that are unknown because the exporter does not poll them, although gossip calls them alive."""
+        return [voter for voter in self.unknown if self.evidence[voter] == {EvidenceSource.GOSSIP: True}]
+
+    @property
+    def has_too_few_monitored(self) -> bool:
+        """Whether some voters are ``unmonitored``, and nothing suggests a fault of any voter."""
+        is_any_unhealthy = self.count.healthy + self.count.unknown < self.count.total
+        if is_any_unhealthy or self.lost or self.has_conflict or not self.unmonitored:
+            return False
+        # A follower's log is compared with its leader's log. So without the leader, even a polled voter is unknown.
+        is_leader_unmonitored = self.leader in [self.names[voter] for voter in self.unmonitored]
+        doubts = {doubt for voter, doubt in self.unknown.items() if voter not in self.unmonitored}
+        return not doubts or (is_leader_unmonitored and doubts == {MISSING_EVIDENCE[EvidenceSource.DIRECT]})
+
+    @property
+    def is_quorum_lost(self) -> bool:
+        """Whether too few voters are left to acknowledge an entry."""
+        return self.is_stalled or self.count.total - len(self.lost) < self.count.quorum_size
+
+    @property
+    def failure_tolerance(self) -> int | None:
+        """The number of healthy voters that can be lost; negative if quorum is lost, None if it is not known."""
+        unknown = self.voters_by_health[VoterHealth.UNKNOWN]
+        best_case = self.count.margin + unknown
+        if self.is_stalled:
+            # A stalled leader proves that quorum is lost, even if it is not clear which voters fail to acknowledge.
+            return min(best_case, -1)
+        if self.is_quorum_lost:
+            return best_case
+        if unknown:
+            return None
+        return self.count.margin
+
+    def is_healthy_voter(self, server: View, trust_gossip: bool) -> bool:
+        """Return whether stopping ``server`` costs a healthy voter. Assume so if the server's identity is unknown."""
+        member = server.agent_self.member
+        if member is None:
+            return True
+        return any(is_proven_healthy(evidence, trust_gossip) for evidence in self._evidence_about(member))
+
+    def may_be_healthy_voter(self, server: View) -> bool:
+        """Return whether stopping ``server`` would cost a healthy voter if all unknown voters were healthy."""
+        member = server.agent_self.member
+        if member is None:
+            return True
+        return any(not is_unhealthy(evidence) for evidence in self._evidence_about(member))
+
+    def _evidence_about(self, member: Member) -> list[Evidence]:
+        """Return the evidence about every voter that a user may mean by this member of gossip."""
+        # The server may have been replaced by a server with the same name, at an address that is not monitored. A user
+        # who asks about that name may be about to stop the replacement.
+        keys = (*member_keys(member), ("name", member.name))
+        return [evidence for key in keys for evidence in self._evidence_by_key.get(key, ())]
+
+    @cached_property
+    def _evidence_by_key(self) -> Mapping[ServerKey, Sequence[Evidence]]:
+        """The evidence about each voter, both under the voter's key and under its name."""
+        evidence_by_key: dict[ServerKey, list[Evidence]] = defaultdict(list)
+        for voter, evidence in self.evidence.items():
+            evidence_by_key[server_key(voter)].append(evidence)
+            evidence_by_key["name", self.names[voter]].append(evidence)
+        return evidence_by_key
+
+
+def build_quorum_state(
+    group: RaftGroup, thresholds: Thresholds, has_unidentified: bool = False, unseen: Iterable[UnseenServer] = ()
+) -> QuorumState | None:
+    """Build the quorum state of a Raft group. Return None if the authoritative view has no voters.
+
+    ``has_unidentified`` says that a listed agent may be a server but has no view. Any voter that seems to be
+    unmonitored may then be that agent. ``unseen`` are the servers that only discovery identifies.
+    """
+    authoritative = authoritative_view(group)
+    if authoritative is None or not authoritative.voters:
+        return None
+    lookup = build_lookup(group, has_unidentified, unseen)
+    state = _state_by_view(authoritative, group, lookup, thresholds)
+    dissenting_views = other_views(group, authoritative)
+    if not dissenting_views:
+        return state
+    configurations = 1 + len(dissenting_views)
+    if configurations > MAX_CONFIGURATIONS:
+        return _as_conflict(state)
+    alternatives = tuple(_state_by_view(view, group, lookup, thresholds) for view in dissenting_views)
+    return replace(state, alternatives=alternatives)
+
+
+def _as_conflict(state: QuorumState) -> QuorumState:
+    """Return the state of a group with too many configurations: a conflict, in which no voter is proven healthy."""
+    doubtful = [voter for voter, evidence in state.evidence.items() if not is_unhealthy(evidence)]
+    return replace(
+        state,
+        has_conflict=True,
+        count=VoterCount(state.count.total, healthy=0, unknown=len(doubtful)),
+        unknown=dict.fromkeys(doubtful, "healthy servers report different voters"),
+        basis=None,
+    )
+
+
+def _state_by_view(authoritative: View, group: RaftGroup, lookup: ServerLookup, thresholds: Thresholds) -> QuorumState:
+    """Build the state of a group on the assumption that one view has the right voters and the right leader."""
+    leader = find_leader(authoritative, group)
+    leader_view = _fresh_view_of(leader, lookup)
+    lost = find_lost(authoritative, leader_view, lookup, thresholds)
+    evidence = {
+        voter: collect_evidence(voter, authoritative, leader_view, lookup, thresholds) for voter in authoritative.voters
+    }
+
+    confirmed_at = {}
+    unknown = {}
+    for voter, voter_evidence in evidence.items():
+        if is_proven_healthy(voter_evidence, thresholds.trust_gossip):
+            confirmed_at[voter] = _confirmed_at(voter, group, lookup)
+        elif not is_unhealthy(voter_evidence):
+            unknown[voter] = find_doubt(voter, voter_evidence, lookup)
+
+    healthy_leader = ""
+    if leader and authoritative.is_healthy and not is_unhealthy(evidence[leader]):
+        healthy_leader = lookup.name(leader)
+    is_leader_hanging = leader is not None and lost.get(leader) is Loss.HANGING
+
+    is_stalled = False
+    may_be_stalled = False
+    if leader_view and leader_view.replication:
+        is_stalled = leader_view.replication.is_stalled
+        may_be_stalled = leader_view.replication.may_be_stalled or leader_view.replication.has_entry_of_unknown_age
+
+    healthy_views = [view for view in group if view.is_healthy]
+    unresponsive = {view.agent for view in group if view.is_unresponsive}
+    names = {voter: lookup.name(voter) for voter in authoritative.voters}
+    return QuorumState(
+        count=count_voters(evidence.values(), thresholds.trust_gossip),
+        evidence=evidence,
+        is_current=authoritative.is_fresh,
+        region=authoritative.agent_self.region,
+        names=names,
+        lost=lost,
+        unknown=unknown,
+        basis=basis(evidence.values(), thresholds.trust_gossip),
+        leader=healthy_leader,
+        hanging_leader=leader if is_leader_hanging else None,
+        is_stalled=is_stalled,
+        may_be_stalled=may_be_stalled,
+        has_conflict=has_conflict(group),
+        has_lasting_conflict=has_lasting_conflict(group),
+        expected=authoritative.agent_self.bootstrap_expect,
+        agents=frozenset(view.agent for view in group),
+        absent=tuple(sorted(unresponsive - set(names.values()))),
+        elected=find_elected_leader(group, lookup),
+        oldest_evidence_age=max((view.health_age for view in healthy_views), default=None),
+        confirmed_at=confirmed_at,
+        changed_at=latest(view.changed_at for view in healthy_views),
+    )
+
+
+def _fresh_view_of(server: RaftServer | None, lookup: ServerLookup) -> View | None:
+    if server is None:
+        return None
+    return next((view for view in lookup.views_of(server) if view.is_fresh), None)
+
+
+def _confirmed_at(voter: RaftServer, group: RaftGroup, lookup: ServerLookup) -> Instant | None:
+    """Return when a healthy voter last answered ``health``.
+
+    For a voter that is not monitored, return when any healthy server of the group last answered ``health``.
+    """
+    views = lookup.views_of(voter) or group
+    return latest(view.health_answered_at for view in views if view.is_healthy)
+
+
+def latest(instants: Iterable[Instant | None]) -> Instant | None:
+    """Return the latest of the instants that are not None, or None if there is no such instant."""
+    return max(filter(None, instants), key=lambda instant: instant.monotonic, default=None)

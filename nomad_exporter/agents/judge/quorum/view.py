@@ -1,0 +1,203 @@
+"""Views: what one monitored server reports about itself and about its Raft group."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cached_property
+
+from nomad_exporter.agents.contacts import repeated_contacts
+from nomad_exporter.agents.judge.server_health import is_healthy, is_lost, is_unproven, is_unresponsive
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.replication import Replication
+from nomad_exporter.agents.snapshot import Snapshot, SourceState
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.nomad.models import (
+    AgentSelf,
+    Autopilot,
+    Member,
+    Members,
+    RaftServer,
+    Role,
+    ServerKey,
+    is_nonvoter,
+    is_same_server,
+    member_keys,
+    server_key,
+)
+from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF, A
+from nomad_exporter.nomad.stats import Number
+
+
+@dataclass(frozen=True, kw_only=True)
+class View:
+    """One monitored server at an instant: its identity, its health, and what it reports about its Raft group.
+
+    An answer is *fresh* if the newest poll of its source succeeded and is not older than ``Thresholds.max_age``.
+    """
+
+    agent: str
+    """The name under which the server is monitored."""
+    cluster: str
+    """The configured name of the cluster."""
+    agent_self: AgentSelf
+    """The newest answer to ``self``, however old."""
+    is_fresh: bool
+    """Whether ``agent_self`` is fresh."""
+    gossip: Members | None
+    """The newest answer to ``members``; None unless it is fresh."""
+    autopilot: Autopilot | None
+    """The newest answer to ``autopilot``; None unless it is fresh."""
+    repeated_contacts: frozenset[str]
+    """The IDs of the servers for which ``autopilot`` only repeats an old last contact, which proves nothing."""
+    replication: Replication | None
+    """What the server stores and applies; None if ``agent_self`` is too old."""
+
+    is_healthy: bool
+    """Whether the server has recently reached its leader, and no later poll was without a response."""
+    is_unresponsive: bool
+    """Whether the newest polls had no response at all."""
+    is_process_down: bool
+    """Whether the server refused the newest poll of ``health``, which shows that its process does not run."""
+    is_unproven: bool
+    """Whether the newest poll of ``health`` failed without showing whether the server runs, or is too old."""
+
+    health_age: float
+    """The age of the newest answer to ``health`` in seconds."""
+    health_answered_at: Instant | None
+    """When the newest answer to ``health`` arrived."""
+    self_answered_at: Instant
+    """When ``agent_self`` arrived."""
+    stable_since: Instant | None
+    """Since when the answers to ``self`` repeat the same leader and voters; None if the newest answer changed them."""
+    unavailable_at: Instant | None
+    """When the server last refused a connection, or a gateway reported it unavailable, after ``agent_self``."""
+    changed_at: Instant | None
+    """For a healthy server, when it last reported a change, such as another leader.
+
+    For any other server, when it stopped reaching its leader. If that is not known, when it was last polled.
+    """
+
+    @cached_property
+    def voters(self) -> tuple[RaftServer, ...]:
+        """The voters of the Raft configuration that the server reports."""
+        return self.agent_self.voters
+
+    @cached_property
+    def voter_keys(self) -> frozenset[ServerKey]:
+        """The keys that identify these voters among the members of gossip."""
+        return frozenset(map(server_key, self.voters))
+
+    @property
+    def leader(self) -> str:
+        """The RPC address of the leader; empty if the server knows no leader."""
+        return self.agent_self.leader_address
+
+    @property
+    def term(self) -> Number:
+        """The Raft term; 0 if the server did not report it."""
+        return self.agent_self.numbers.get("raft.term", 0)
+
+    @property
+    def members(self) -> tuple[Member, ...]:
+        """The members of gossip that the server reports, beginning with the server itself."""
+        members = self.gossip.members if self.gossip else ()
+        if self.agent_self.member is None:
+            return members
+        return (self.agent_self.member, *members)
+
+    def is_view_of(self, server: RaftServer) -> bool:
+        """Return whether ``server`` is the server that reported this view."""
+        return self.agent_self.member is not None and is_same_server(server, self.agent_self.member)
+
+    @cached_property
+    def is_voter(self) -> bool:
+        """Whether the server is a voter of the Raft configuration that it reports."""
+        member = self.agent_self.member
+        return member is not None and not self.voter_keys.isdisjoint(member_keys(member))
+
+    def confirms(self, voter: RaftServer, authoritative: View) -> bool:
+        """Return whether this view proves that ``voter`` is healthy and still has its vote.
+
+        ``authoritative`` is the view whose Raft configuration lists the voter.
+        """
+        if not (self.is_healthy and self.is_view_of(voter)):
+            return False
+        # A server that was unavailable may have restarted, and may have returned without its vote. So a Raft
+        # configuration from after the outage must list the server as a voter. That is either the authoritative view, or
+        # a new answer of the server itself, which resets unavailable_at.
+        if self.unavailable_at and authoritative.self_answered_at.since(self.unavailable_at) < 0:
+            return False
+        denies_its_vote = self.is_fresh and is_nonvoter(self.agent_self)
+        return not denies_its_vote
+
+
+def build_view(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> View | None:
+    """Build the view of a server.
+
+    Return None if the agent does not count as a server, has never answered ``self``, or is not the only agent at its
+    address.
+    """
+    agent_self = snapshot.server_answer
+    self_state = snapshot[SELF]
+    if agent_self is None or self_state.answered is None:
+        return None
+    if snapshot.identity.has_several:  # The health may come from one server, and the ID from another.
+        return None
+    health_state = snapshot[HEALTH]
+    is_server_healthy = is_healthy(snapshot, now, thresholds)
+    changed_at = snapshot.changed_at
+    if not is_server_healthy:
+        changed_at = snapshot.unhealthy_since or snapshot.last_poll_ended
+    is_self_recent = self_state.age(now) <= thresholds.max_age
+    return View(
+        agent=snapshot.agent.name,
+        cluster=snapshot.agent.cluster,
+        agent_self=agent_self,
+        is_fresh=_fresh_answer(self_state, now, thresholds) is not None,
+        gossip=_fresh_answer(snapshot[MEMBERS], now, thresholds),
+        autopilot=_fresh_answer(snapshot[AUTOPILOT], now, thresholds),
+        repeated_contacts=repeated_contacts(snapshot.contacts, snapshot[AUTOPILOT].answered or now),
+        replication=snapshot.replication if is_self_recent else None,
+        is_healthy=is_server_healthy,
+        is_unresponsive=is_unresponsive(snapshot),
+        is_process_down=health_state.failure is not None and health_state.failure.reason is FailureReason.REFUSED,
+        is_unproven=is_unproven(snapshot, now, thresholds),
+        health_age=health_state.age(now),
+        health_answered_at=health_state.answered,
+        self_answered_at=self_state.answered,
+        stable_since=snapshot.stable_since,
+        unavailable_at=snapshot.history.unavailable_at,
+        changed_at=changed_at,
+    )
+
+
+def _fresh_answer(state: SourceState[A], now: Instant, thresholds: Thresholds) -> A | None:
+    if state.failure or state.age(now) > thresholds.max_age:
+        return None
+    return state.answer
+
+
+@dataclass(frozen=True, slots=True)
+class UnseenServer:
+    """A monitored server that has no view. Its identity is known only from discovery."""
+
+    agent: str
+    keys: tuple[ServerKey, ...]
+    """The keys that can identify the server in a Raft configuration."""
+    is_unresponsive: bool
+    is_lost: bool
+    """Whether the server is unresponsive, and gossip says that it has failed or left."""
+
+
+def build_unseen_server(snapshot: Snapshot) -> UnseenServer | None:
+    """Return what discovery knows of an agent that has no view, or None unless discovery knows it as a server."""
+    registration = snapshot.agent.registration
+    if registration is None or registration.role is not Role.SERVER or not snapshot.may_be_server:
+        return None
+    return UnseenServer(
+        agent=snapshot.agent.name,
+        keys=registration.server_keys,
+        is_unresponsive=is_unresponsive(snapshot),
+        is_lost=is_lost(snapshot),
+    )

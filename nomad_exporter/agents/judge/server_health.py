@@ -1,0 +1,72 @@
+"""What the polls of one server prove: whether the server is healthy, unresponsive or lost, or nothing at all.
+
+``nomad/failures.py`` lists what each reason of a failed poll proves. A server without a recent poll counts as unknown.
+"""
+
+from __future__ import annotations
+
+from nomad_exporter.agents.judge.thresholds import Thresholds
+from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.nomad.sources import HEALTH
+
+
+def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
+    """Return whether a server has recently passed the health check that must reach its leader.
+
+    Return False if a later poll had no response.
+    """
+    return (
+        snapshot.reaches_leader
+        and snapshot[HEALTH].age(now) <= thresholds.max_evidence_age
+        and not _is_unresponsive_since_health(snapshot)
+    )
+
+
+def is_unresponsive(snapshot: Snapshot) -> bool:
+    """Return whether the agent itself did not respond to its newest poll, not even with an error."""
+    if snapshot.other_agent:  # The responses come from another agent, which has taken over the address.
+        return True
+    # Not every failure counts. An unknown host name, for example, proves nothing about the agent.
+    failure = snapshot[HEALTH].failure
+    if failure and failure.counts_as_lost_voter:
+        return True
+    return _is_unresponsive_since_health(snapshot)
+
+
+def is_lost(server: Snapshot) -> bool:
+    """Return whether a server does not respond, and gossip says that it has failed or left.
+
+    Discovery may have guessed a wrong address for the server, so failed polls alone are not enough.
+    """
+    registration = server.agent.registration
+    return registration is not None and registration.is_given_up and is_unresponsive(server)
+
+
+def is_unproven(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool:
+    """Return whether the exporter has failed to learn anything recent about a server's health.
+
+    That is the case if the newest poll of ``health`` failed without showing whether the server runs, or if the newest
+    answer is too old.
+    """
+    if is_unresponsive(snapshot):
+        return False
+    health = snapshot[HEALTH]
+    if health.failure:
+        return not health.failure.proves_life
+    return health.age(now) > thresholds.max_evidence_age
+
+
+def _is_unresponsive_since_health(snapshot: Snapshot) -> bool:
+    """Return whether the server did not respond to a poll that began after its newest answer to ``health``."""
+    answered_at = snapshot[HEALTH].answered
+    if answered_at is None:
+        return False
+    for state in snapshot.states.values():
+        # The server forwards some requests to its leader. If those fail, the leader may be the unresponsive server.
+        if state.source.needs_leader or state.last is None:
+            continue
+        failure = state.failure
+        if failure and failure.counts_as_lost_voter and state.last.began.since(answered_at) >= 0:
+            return True
+    return False

@@ -1,6 +1,0 @@
-"""Joins what is known about agents, nodes, jobs and the exporter itself.
-
-``knowledge.py`` holds the stores, and ``situation.py`` evaluates them at one instant. ``problems/`` then answers the
-question "what is wrong?". Probes, ``check`` and the status page take their advice from the same functions.
-``watch.py`` compares one instant with the previous one, for the log and the timelines.
-"""

@@ -1,0 +1,221 @@
+"""Causes: which problem is the effect of which. Two faults at the same time are not yet cause and effect."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from nomad_exporter.agents.judge.cluster import ClusterState
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.jobs.judge.states import JobState
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import Backlog, PlacementReason
+from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
+from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.of_scheduler import last_backlog
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import Situation
+
+NOTICE_SECONDS = 120.0
+"""How long after the loss of an allocation the list of nodes may first show the loss of its node."""
+
+
+@dataclass(frozen=True)
+class _Suspects:
+    """The situation, and its problems."""
+
+    situation: Situation
+    problems: Sequence[Problem]
+
+    @cached_property
+    def by_name(self) -> Mapping[tuple[Kind, RegionKey, str], Problem]:
+        """The problems by their kind, region and name."""
+        return {(each.kind, each.region, each.name): each for each in self.problems}
+
+    @cached_property
+    def by_node(self) -> Mapping[tuple[Kind, str], Problem]:
+        """The problems of nodes, by their kind and the node's ID."""
+        return {(each.kind, each.about.node.id): each for each in self.problems if each.about.node}
+
+    @cached_property
+    def by_driver(self) -> Mapping[tuple[RegionKey, str], Problem]:
+        """The first problem of each unhealthy driver, by the region and the driver's name."""
+        return {(each.region, each.about.driver): each for each in reversed(self.problems) if each.about.driver}
+
+    @cached_property
+    def backlogs(self) -> Mapping[RegionKey, Backlog | None]:
+        """The work that waits for the scheduler of each region."""
+        return {entry.region: last_backlog(entry) for entry in self.situation.jobs}
+
+    def find(self, kinds: Iterable[Kind], region: RegionKey, name: str = "") -> Problem | None:
+        """Return the problem of a region, an agent or a node that has the first of these kinds."""
+        candidates = (self.by_name.get((kind, region, name)) for kind in kinds)
+        return next(filter(None, candidates), None)
+
+    def cluster_of(self, problem: Problem) -> ClusterState:
+        """Return the cluster that a problem of a cluster is about."""
+        return next(cluster for cluster in self.situation.clusters if cluster.key == problem.region)
+
+
+_REASONS_WITHOUT_LEADER = (
+    VerdictReason.NO_LEADER,
+    VerdictReason.LEADER_UNREACHABLE,
+    VerdictReason.LEADER_CONTACT_LOST,
+    VerdictReason.SERVERS_UNREACHABLE,
+)
+"""The reasons for which every agent is not ready while its region has no leader."""
+
+
+def connect_causes(problems: Sequence[Problem], situation: Situation) -> list[Problem]:
+    """Return the problems in the same order, each with its cause if there is evidence for one."""
+    connected = list(problems)
+    for effects, find_cause in _RULES:
+        suspects = _Suspects(situation, tuple(connected))
+        for position, problem in enumerate(connected):
+            cause = find_cause(problem, suspects) if problem.kind in effects and not problem.cause else None
+            if cause:
+                remedy = cause.remedy if find_cause in _WITH_REMEDY_OF_CAUSE else problem.remedy
+                connected[position] = replace(problem, cause=cause, remedy=remedy)
+    return connected
+
+
+def _broken_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the first server without whose fault the cluster would be better off."""
+    for name in sorted(_missed_servers(problem.kind, suspects.cluster_of(problem))):
+        fault = suspects.find([Kind.AGENT_SILENT, Kind.AGENT_NOT_READY], problem.region, name)
+        if fault and fault.reason not in _REASONS_WITHOUT_LEADER:
+            return fault
+    return None
+
+
+def _missed_servers(kind: Kind, cluster: ClusterState) -> list[str]:
+    quorum = cluster.quorum
+    if quorum is None:
+        return []
+    if kind in (Kind.NO_LEADER, Kind.LEADER_HANGS):
+        return [quorum.elected.agent] if quorum.elected else []
+    lost_voters = [quorum.names[voter] for voter in quorum.lost]
+    if kind is Kind.QUORUM_LOST:
+        # A stalled leader proves the loss, too, but does not show which voters fail to acknowledge its entries.
+        are_enough_left = quorum.count.total - len(lost_voters) >= quorum.count.quorum_size
+        return [] if are_enough_left else lost_voters
+    return lost_voters or list(quorum.absent)
+
+
+def _unseen_server(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the first agent that may be a server, if no server has ever reported its cluster."""
+    if any(cluster.key == problem.region and cluster.quorums for cluster in suspects.situation.clusters):
+        return None
+    for each in suspects.problems:
+        is_unseen = each.kind in (Kind.AGENT_SILENT, Kind.AGENT_UNKNOWN) and not each.about.is_only_client
+        if is_unseen and each.region == problem.region:
+            return each
+    return None
+
+
+def _failed_discovery(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a discovery that has found no agent from which the jobs could be read."""
+    cluster = problem.region.cluster
+    if any(discovery.cluster == cluster and any(discovery.agents) for discovery in suspects.situation.discoveries):
+        return None
+    if any(state.name == cluster for state in suspects.situation.clusters):
+        return None
+    return suspects.find([Kind.NOT_DISCOVERED], RegionKey(cluster, UNKNOWN_REGION))
+
+
+def _missing_leader(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the outage of a region in which no server reaches a leader, so that no nodes or jobs can be read."""
+    if problem.kind is Kind.AGENT_NOT_READY and problem.reason not in _REASONS_WITHOUT_LEADER:
+        return None
+    outage = suspects.find(OUTAGES, problem.region)
+    if outage is None or suspects.cluster_of(outage).has_leader:
+        return None
+    return outage
+
+
+def _missing_node(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the node that has the ID of a client."""
+    client = suspects.situation.silent_clients.get((problem.region.cluster, problem.name))
+    if client is None:
+        return None
+    return suspects.find([Kind.NODE_LOST, Kind.NODE_DISCONNECTED], client.region, client.judged.node.name)
+
+
+def _node_of_lost_allocation(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the node with which an allocation of a job was lost or disconnected."""
+    trouble = problem.about.job.verdict.trouble if problem.about.job else None
+    if trouble is None or trouble.cause not in (Cause.NODE_LOST, Cause.NODE_DISCONNECTED):
+        return None
+    for kind in (Kind.NODE_LOST, Kind.NODE_DISCONNECTED):
+        node = suspects.by_node.get((kind, trouble.origin.node_id))
+        # A batch job stays failed after its node is back. It says nothing about a later absence of that node.
+        if node and node.since and (not node.since.is_exact or node.since.time <= trouble.began + NOTICE_SECONDS):
+            return node
+    return None
+
+
+def _unhealthy_driver(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of a driver that cannot start the tasks of a job, or without which the job finds no client."""
+    judged = problem.about.job
+    trouble = judged.verdict.trouble if judged else None
+    if judged is None or trouble is None:
+        return None
+    if trouble.cause in (Cause.DRIVER, Cause.IMAGE):
+        return suspects.by_node.get((Kind.DRIVER_UNHEALTHY, trouble.origin.node_id))
+    queued = [group for group in judged.job.groups if group.placement_reason is PlacementReason.DRIVER]
+    candidates = (suspects.by_driver.get((problem.region, driver)) for group in queued for driver in group.drivers)
+    return next(filter(None, candidates), None)
+
+
+def _stalled_scheduler(problem: Problem, suspects: _Suspects) -> Problem | None:
+    """Return the problem of the scheduler for which a job waits, if that job has no other fault."""
+    judged = problem.about.job
+    backlog = suspects.backlogs.get(problem.region)
+    if judged is None or backlog is None or judged.job.key not in backlog.jobs or not _only_lacks_allocations(judged):
+        return None
+    # A job that was broken long before the stall stays its own fault, although its repair now waits, too.
+    trouble = judged.verdict.trouble
+    if trouble and 0 < trouble.began < backlog.since - NOTICE_SECONDS:
+        return None
+    return suspects.find([Kind.SCHEDULING_STALLED], problem.region)
+
+
+def _only_lacks_allocations(judged: JudgedJob) -> bool:
+    verdict = judged.verdict
+    if verdict.state in (JobState.UNPLACEABLE, JobState.DEPLOYMENT_STUCK):
+        return verdict.cause is Cause.UNKNOWN
+    if verdict.state is JobState.RUN_HANGS:
+        return not any(group.running or group.starting for group in judged.job.groups)
+    return verdict.state in (JobState.NOT_RUNNING, JobState.PARTLY_RUNNING)
+
+
+_BROKEN_JOBS = frozenset(
+    {
+        Kind.JOB_DOWN,
+        Kind.JOB_STARTING,
+        Kind.JOB_DEGRADED,
+        Kind.DEPLOYMENT_FAILING,
+        Kind.DEPLOYMENT_STUCK,
+        Kind.JOB_UNPLACEABLE,
+        Kind.BATCH_JOB_FAILED,
+        Kind.PERIODIC_JOB_FAILED,
+        Kind.JOB_FAULTY,
+    }
+)
+
+_WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery)
+"""The rules whose effects only say what cannot be seen. Advice of their own would lead away from the mistake."""
+
+_RULES: Sequence[tuple[frozenset[Kind], Callable[[Problem, _Suspects], Problem | None]]] = (
+    (frozenset({*OUTAGES, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED}), _broken_server),
+    (frozenset({Kind.AGENT_NOT_READY, Kind.NODES_UNREAD, Kind.JOBS_UNREAD}), _missing_leader),
+    (frozenset({Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD}), _unseen_server),
+    (frozenset({Kind.JOBS_UNREAD}), _failed_discovery),
+    (frozenset({Kind.CLIENT_SILENT}), _missing_node),
+    (_BROKEN_JOBS, _node_of_lost_allocation),
+    (_BROKEN_JOBS, _unhealthy_driver),
+    (_BROKEN_JOBS | {Kind.PERIODIC_JOB_OVERDUE}, _stalled_scheduler),
+)
+"""Kinds of effects, and what finds their cause. A kind gets its own cause before a later rule makes it a cause."""

@@ -1,0 +1,93 @@
+"""Confirmation: which problems normal work cannot explain, so that somebody should be notified.
+
+The status page shows every problem at once, even a server that only reboots. Such a server looks like a dead server,
+so its problem is confirmed only if it lasts longer than a reboot.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.problems.faults import Fault, fault_of
+from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.problem import Problem, ProblemKey
+
+REBOOT = 210.0
+"""The seconds for which an agent may be silent: three minutes for a reboot, and the time for the next poll."""
+
+TOGETHER = 60.0
+"""Problems with the same fault that begin within so many seconds are one incident, such as the loss of a rack."""
+
+_PATIENCE: Mapping[Kind, float] = {
+    Kind.QUORUM_LOST: 45.0,
+    Kind.CRITICAL_JOB_STOPPED: 55.0,
+    Kind.AGENT_NOT_READY: 105.0,
+    Kind.NO_LEADER: 105.0,
+    Kind.LEADER_HANGS: 105.0,
+    Kind.SERVERS_CONFLICT: 105.0,
+    Kind.AGENT_SILENT: REBOOT,
+    Kind.CLIENT_SILENT: REBOOT,
+    Kind.DRIVER_UNHEALTHY: REBOOT,
+    Kind.POLL_FAILING: 300.0,
+}
+"""The seconds for which normal work can look like a problem of a kind, unless the problem has its own evidence."""
+
+_DEFAULT_PATIENCE = 600.0
+
+_SHARED_FAULTS = frozenset({Fault.CLIENTS, Fault.DRIVERS, Fault.CAPACITY})
+
+_Incident = tuple[RegionKey, Fault]
+
+
+def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
+    """Return the problems in the same order, each with ``is_confirmed`` decided at the Unix time ``now``.
+
+    A cause and its effects are confirmed together, because they would otherwise be two notifications.
+    """
+    confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
+    # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
+    confirmed |= {each.cause.key for each in problems if each.cause and each.about.job and each.key in confirmed}
+    confirmed |= _begun_together(problems, confirmed)
+    return [
+        replace(problem, is_confirmed=any(each.key in confirmed for each in problem.with_causes()))
+        for problem in problems
+    ]
+
+
+def _has_outlasted_patience(problem: Problem, now: float) -> bool:
+    if problem.is_confirmed is not None:
+        return problem.is_confirmed
+    if problem.kind is Kind.CLIENT_SILENT and problem.cause:
+        return False  # Only its node shows whether a replacement can be expected.
+    default = math.inf if problem.severity is Severity.NOTICE else _DEFAULT_PATIENCE
+    seen_until = now if problem.last_seen is None else problem.last_seen
+    return problem.since is not None and seen_until - problem.since.time >= _PATIENCE.get(problem.kind, default)
+
+
+def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> set[ProblemKey]:
+    """Return the problems of nodes and jobs that began together with a confirmed one that has the same fault."""
+    starts: dict[_Incident, dict[ProblemKey, float]] = defaultdict(dict)
+    for problem in problems:
+        if problem.severity is Severity.NOTICE or not (problem.about.node or problem.about.job):
+            continue
+        fault = fault_of(problem)
+        # A restarted exporter dates all problems at its own start, so only exact starts are compared.
+        if fault in _SHARED_FAULTS and problem.since and problem.since.is_exact:
+            starts[problem.region, fault][problem.key] = problem.since.time
+
+    together = set()
+    for by_key in starts.values():
+        certain = sorted(start for key, start in by_key.items() if key in confirmed)
+        together |= {key for key, start in by_key.items() if _has_near(certain, start)}
+    return together
+
+
+def _has_near(times: Sequence[float], time: float) -> bool:
+    """Return whether one of the sorted ``times`` is within ``TOGETHER`` of a ``time``."""
+    index = bisect_left(times, time - TOGETHER)
+    return index < len(times) and times[index] <= time + TOGETHER

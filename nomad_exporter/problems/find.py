@@ -1,0 +1,54 @@
+"""The whole list of problems."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from nomad_exporter.problems.causes import connect_causes
+from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.of_agents import problems_of_agents
+from nomad_exporter.problems.of_checks import problems_of_checks
+from nomad_exporter.problems.of_clusters import problems_of_clusters
+from nomad_exporter.problems.of_coverage import problems_of_coverage
+from nomad_exporter.problems.of_critical_jobs import problems_of_critical_jobs
+from nomad_exporter.problems.of_exporter import problems_of_exporter
+from nomad_exporter.problems.of_jobs import problems_of_jobs
+from nomad_exporter.problems.of_nodes import problems_of_nodes
+from nomad_exporter.problems.of_scheduler import problems_of_scheduler
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.situation.situation import Situation
+
+_FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
+    problems_of_clusters,
+    problems_of_agents,
+    problems_of_nodes,
+    problems_of_scheduler,
+    problems_of_critical_jobs,
+    problems_of_jobs,
+    problems_of_checks,
+    problems_of_exporter,
+    problems_of_coverage,
+)
+
+_SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
+_KIND_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
+
+
+def find_problems(situation: Situation) -> list[Problem]:
+    """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
+    problems = [problem for finder in _FINDERS for problem in finder(situation)]
+    return sorted(connect_causes(_without_repeats(problems), situation), key=_rank)
+
+
+def _without_repeats(problems: Sequence[Problem]) -> list[Problem]:
+    """Leave out the failed polls that a problem of their region already reports, such as a failed read of jobs."""
+    reported = {(problem.region, problem.remedy) for problem in problems if not problem.name}
+    return [
+        problem
+        for problem in problems
+        if problem.kind is not Kind.POLL_FAILING or (problem.region, problem.remedy) not in reported
+    ]
+
+
+def _rank(problem: Problem) -> tuple[int, int]:
+    return _SEVERITY_RANKS[problem.severity], _KIND_RANKS[problem.kind]

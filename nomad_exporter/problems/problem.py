@@ -1,0 +1,144 @@
+"""A problem as a value."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from nomad_exporter.agents.judge.reasons import VerdictReason
+from nomad_exporter.base.clock import Instant
+from nomad_exporter.jobs.judge.region import RegionJobs
+from nomad_exporter.jobs.judge.verdict import JudgedJob
+from nomad_exporter.jobs.read.model import JobKey
+from nomad_exporter.nodes.read.node import Node
+from nomad_exporter.nomad.agent import RegionKey
+from nomad_exporter.nomad.failures import FailureReason
+from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.reports.remedy import Remedy
+from nomad_exporter.situation.timeline import Timeline
+
+MAX_NAME_LENGTH = 100
+"""The maximum length of a name in a notification."""
+
+_OUTDATED = "This was last seen in a read that is out of date."
+
+
+class Since(NamedTuple):
+    """When a problem began."""
+
+    time: float
+    """A Unix time."""
+
+    is_exact: bool = True
+    """False if the problem may be older, because it was already there when the exporter first looked."""
+
+
+def since_instant(began: Instant, now: Instant, *, is_exact: bool = True) -> Since:
+    """Return the start of a problem by today's wall clock, which may have been set since the problem ``began``."""
+    return Since(now.wall - now.since(began), is_exact)
+
+
+def since_last_change(timeline: Timeline, now: Instant) -> Since | None:
+    """Return when the present state of a timeline began, or None if no state has been seen."""
+    if timeline.since is None:
+        return None
+    return since_instant(timeline.since, now, is_exact=timeline.has_known_beginning)
+
+
+class About(NamedTuple):
+    """What is known about the subject of a problem, beside its name."""
+
+    member: str = ""
+    """Nomad's name for an agent."""
+
+    is_only_client: bool = False
+    node: Node | None = None
+    driver: str = ""
+    job_key: JobKey | None = None
+    job: JudgedJob | None = None
+    """None if the problem is about no job, or about a job that is missing."""
+
+    is_muted: bool = False
+    """Whether ``--verdict.muted-jobs`` selects the job."""
+
+
+ProblemKey = tuple[Kind, RegionKey, str, str]
+"""What tells a problem from all others, for as long as it lasts."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Problem:
+    """Something that is wrong with a cluster, an agent, a node, a job, or with what the exporter can see of them."""
+
+    kind: Kind
+    region: RegionKey
+    """Its name is ``unknown`` if the problem concerns all regions of the cluster, or if the region is not known."""
+
+    name: str = ""
+    """The agent, the node or the job. Empty if the problem is about the whole region."""
+
+    about: About = field(default_factory=About)
+
+    since: Since | None = None
+    """None if the start is not known."""
+
+    message: str
+    """What was measured, in whole sentences."""
+
+    details: str = ""
+    """What a notification adds to the title. Unlike the message, it has neither an age nor free text from Nomad."""
+
+    remedy: Remedy | None
+    """None if there is nothing to do."""
+
+    reason: VerdictReason | FailureReason | None = None
+    """The reason of the verdict or of the failed poll that shows the problem, if there is such a reason."""
+
+    own_severity: Severity | None = None
+    """None if the usual severity of the kind applies."""
+
+    cause: Problem | None = None
+    """The problem of which this problem is an effect, if there is evidence for that."""
+
+    is_confirmed: bool | None = None
+    """Whether normal work cannot explain the problem. None if only its kind and its start can tell."""
+
+    last_seen: float | None = None
+    """The Unix time of the outdated read that showed the problem. Time that passes without a read proves nothing."""
+
+    @property
+    def key(self) -> ProblemKey:
+        """The identity of the problem. An agent can have several failed polls, and a node several drivers."""
+        distinction = str(self.reason) if self.kind is Kind.POLL_FAILING else self.about.driver
+        return self.kind, self.region, self.name, distinction
+
+    @property
+    def severity(self) -> Severity:
+        """How bad the problem is."""
+        return self.own_severity or self.kind.value.severity
+
+    def with_causes(self) -> Iterator[Problem]:
+        """Yield this problem, its cause, the cause of that cause, and so on."""
+        problem: Problem | None = self
+        while problem:
+            yield problem
+            problem = problem.cause
+
+
+def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Problem]:
+    """Yield the faults that an outdated read has shown. A fault does not end because the exporter cannot see it."""
+    for problem in problems:
+        if problem.is_confirmed or problem.severity in (Severity.CRITICAL, Severity.WARNING):
+            yield replace(
+                problem,
+                message=f"{problem.message} {_OUTDATED}",
+                details=f"{problem.details} {_OUTDATED}".lstrip(),
+                last_seen=read_at,
+            )
+
+
+def as_read(problem: Problem, evidence: Iterable[RegionJobs], now: Instant) -> Iterable[Problem]:
+    """Return the problem, marked as last seen if one of the reads of jobs that show it is out of date."""
+    outdated = [entry.read_at(now) for entry in evidence if entry.outdated]
+    return as_last_seen([problem], min(outdated)) if outdated else [problem]
