@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from nomad_exporter.agents.history import TransitionKey
-from nomad_exporter.events.event import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import Agent, AgentKey
 from nomad_exporter.nomad.failures import Failure
 
@@ -17,31 +17,31 @@ _AGENTS = Category("agent")
 class AgentChange:
     """The kinds of events between two snapshots of an agent."""
 
-    POLL_FAILED = Kind("poll_failed", "poll failed", logging.WARNING)
-    POLL_RECOVERED = Kind("poll_recovered", "poll recovered")
-    AGENT_UP = Kind("agent_up", "agent is up", phrase="first answered")
-    AGENT_RECOVERED = Kind("agent_recovered", "agent recovered", phrase="recovered")
-    HEALTHY = Kind("healthy", "agent healthy", phrase="healthy")
-    UNHEALTHY = Kind("unhealthy", "agent unhealthy", logging.WARNING, phrase="unhealthy")
-    RESTARTED = Kind("restarted", "agent restarted", phrase="restarted")
-    VERSION_CHANGED = Kind("version_changed", "version changed")
-    LEADER_FOUND = Kind("leader_found", "leader found")
-    LEADER_CHANGED = Kind("leader_changed", "leader changed")
-    LEADER_LOST = Kind("leader_lost", "leader lost")
-    LEADER_BACK = Kind("leader_back", "leader recovered")
-    RAFT_STATE = Kind("raft_state", "raft state changed")
-    TERM = Kind("term", "raft term increased")
-    SEVERAL_AGENTS = Kind("several_agents", "several agents answer at this address", logging.WARNING)
-    ONE_AGENT = Kind("one_agent", "one agent answers at this address")
-    MEMBER_ALIVE = Kind("member_alive", "member alive")
-    MEMBER_LEAVING = Kind("member_leaving", "member leaving")
-    MEMBER_LEFT = Kind("member_left", "member left")
-    MEMBER_FAILED = Kind("member_failed", "member failed")
-    MEMBER_APPEARED = Kind("member_appeared", "member appeared")
-    MEMBER_VANISHED = Kind("member_vanished", "member vanished")
+    POLL_FAILED = EventKind("poll_failed", "poll failed", logging.WARNING)
+    POLL_RECOVERED = EventKind("poll_recovered", "poll recovered")
+    AGENT_UP = EventKind("agent_up", "agent is up", phrase="first answered")
+    AGENT_RECOVERED = EventKind("agent_recovered", "agent recovered", phrase="recovered")
+    HEALTHY = EventKind("healthy", "agent healthy", phrase="healthy")
+    UNHEALTHY = EventKind("unhealthy", "agent unhealthy", logging.WARNING, phrase="unhealthy")
+    RESTARTED = EventKind("restarted", "agent restarted", phrase="restarted")
+    VERSION_CHANGED = EventKind("version_changed", "version changed")
+    LEADER_FOUND = EventKind("leader_found", "leader found")
+    LEADER_CHANGED = EventKind("leader_changed", "leader changed")
+    LEADER_LOST = EventKind("leader_lost", "leader lost")
+    LEADER_BACK = EventKind("leader_back", "leader recovered")
+    RAFT_STATE = EventKind("raft_state", "raft state changed")
+    TERM = EventKind("term", "raft term increased")
+    SEVERAL_AGENTS = EventKind("several_agents", "several agents answer at this address", logging.WARNING)
+    ONE_AGENT = EventKind("one_agent", "one agent answers at this address")
+    MEMBER_ALIVE = EventKind("member_alive", "member alive")
+    MEMBER_LEAVING = EventKind("member_leaving", "member leaving")
+    MEMBER_LEFT = EventKind("member_left", "member left")
+    MEMBER_FAILED = EventKind("member_failed", "member failed")
+    MEMBER_APPEARED = EventKind("member_appeared", "member appeared")
+    MEMBER_VANISHED = EventKind("member_vanished", "member vanished")
 
 
-MEMBER_KINDS: Mapping[str, Kind] = {
+MEMBER_KINDS: Mapping[str, EventKind] = {
     "alive": AgentChange.MEMBER_ALIVE,
     "leaving": AgentChange.MEMBER_LEAVING,
     "left": AgentChange.MEMBER_LEFT,
@@ -83,7 +83,7 @@ def about_agent(agent: AgentKey) -> Entity:
 
 def poll_event(
     agent: Agent,
-    kind: Kind,
+    kind: EventKind,
     fields: Mapping[str, str] | None = None,
     transition: TransitionKey | None = None,
     payload: FailedSource | NewLeader | ChangedMember | None = None,

@@ -31,7 +31,7 @@ from nomad_exporter.discovery.discoverer import poll_name as discovery_poll_name
 from nomad_exporter.discovery.fleet import whole_fleet, without_duplicates
 from nomad_exporter.discovery.log import log_discoveries
 from nomad_exporter.events.limits import BURST_SECONDS
-from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.events.log import EventLog
 from nomad_exporter.http_server.systemd import ALIVE, READY, STOPPING, Notify, reloading
 from nomad_exporter.http_server.uvicorn import CallSoon
 from nomad_exporter.jobs.read.check_results import RegionChecks
@@ -111,8 +111,8 @@ class Exporter:
         self.record_reload("configuration", is_successful=True)
         self._agents = Store(config.agents, _agent_renderer(config))
         self._regions = RegionStore(render_listing)
-        self._change_log = ChangeLog(self._clock)
-        self._watch = Watch(self._change_log, lambda: self.site, self._clock, self._hasten_verdicts)
+        self._event_log = EventLog(self._clock)
+        self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
         self._sightings = Sightings()
 
         self._tokens = Tokens(self._clock)
@@ -174,7 +174,7 @@ class Exporter:
         self._schedule.stop()
         self._fleet.close()
         have_polls_ended = self._schedule.join(STOP_SECONDS)
-        self._change_log.flush()
+        self._event_log.flush()
         return have_polls_ended
 
     def add_chore(self, name: str, seconds: float, work: Callable[[], None], through: CallSoon = operator.call) -> None:
@@ -333,7 +333,7 @@ class Exporter:
             self_metrics=self.self_metrics,
             regions=self._regions,
             reload=self.request_reload if config.enable_lifecycle else None,
-            recent_events=self._change_log.recent_events,
+            recent_events=self._event_log.recent_events,
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
             sightings=self._sightings,

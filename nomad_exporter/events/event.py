@@ -14,7 +14,7 @@ from nomad_exporter.nomad.agent import DEFAULT_CLUSTER, AgentKey, RegionKey, uni
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class EventKind:
     """What has happened. ``name`` is the field ``event`` of the log line, and ``level`` is a level of ``logging``."""
 
     name: str
@@ -52,7 +52,7 @@ class Entity(NamedTuple):
 class Event:
     """Something happened to one entity, or to several entities at once."""
 
-    kind: Kind
+    kind: EventKind
     about: Entity
     fields: Mapping[str, str] = field(default_factory=dict)
     """The log fields that must be equal if events are to be combined."""

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field, replace
 
-from nomad_exporter.events.event import Entity, Event, Kind
+from nomad_exporter.events.event import Entity, Event, EventKind
 
-TRUNCATED = Kind("truncated", "further changes omitted")
+TRUNCATED = EventKind("truncated", "further changes omitted")
 """The kind of event that says how many events the rate limit has omitted."""
 
 MAX_LINES = 20

@@ -1,4 +1,4 @@
-"""The change log: writes a line for each event, and keeps the newest events for the status page."""
+"""The event log: writes a line for each event, and keeps the newest events for the status page."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAX_RECENT = 200
 _log = logs.get_logger(__name__)
 
 
-class ChangeLog:
+class EventLog:
     """Logs events within the limits of ``events/limits.py``. Thread-safe."""
 
     def __init__(self, clock: Clock) -> None:

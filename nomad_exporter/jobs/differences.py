@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from nomad_exporter.events.event import Entity, Event, Kind
+from nomad_exporter.events.event import Entity, Event, EventKind
 from nomad_exporter.jobs.events import (
     JobChange,
     about_job,
@@ -26,7 +26,7 @@ from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Job, Jo
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import Failure
 
-_PROBLEMS: Mapping[Condition, Kind] = {
+_PROBLEMS: Mapping[Condition, EventKind] = {
     Condition.DOWN: JobChange.DOWN,
     Condition.DEGRADED: JobChange.DEGRADED,
     Condition.FAULTY: JobChange.FAULTY,
@@ -35,7 +35,7 @@ _PROBLEMS: Mapping[Condition, Kind] = {
 _NO_RECOVERY = IDLE_STATES | {JobState.ENDED}
 """The states that end a problem without showing that the job works."""
 
-_DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, Kind] = {
+_DEPLOYMENT_CHANGES: Mapping[DeploymentStatus, EventKind] = {
     DeploymentStatus.RUNNING: JobChange.DEPLOYMENT_STARTED,
     DeploymentStatus.AWAITING_PROMOTION: JobChange.DEPLOYMENT_AWAITS_PROMOTION,
     DeploymentStatus.WAITING_FOR_REGION: JobChange.DEPLOYMENT_AWAITS_REGION,
@@ -218,7 +218,7 @@ def _condition_changes(about: Entity, old: KnownJob, new: JudgedJob) -> Iterator
         yield condition_event(JobChange.RECOVERED, about, new.verdict)
 
 
-def _problem(verdict: JobVerdict) -> Kind | None:
+def _problem(verdict: JobVerdict) -> EventKind | None:
     """Return the kind of event with which the problem in a verdict begins, or None if there is no problem to report."""
     if verdict.state is JobState.DEPLOYMENT_FAILED and verdict.condition is Condition.FAULTY:
         return None  # All allocations run, and the deployment has an event of its own.

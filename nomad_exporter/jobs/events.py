@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from nomad_exporter.events.event import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.jobs.judge.verdict import JobVerdict
 from nomad_exporter.jobs.read.model import Deployment, JobKey
 from nomad_exporter.nomad.agent import RegionKey
@@ -17,30 +17,32 @@ _CHECKS = Category("region")
 class JobChange:
     """The kinds of events between two reads of a job."""
 
-    ADDED = Kind("job_added", "job added", phrase="added")
-    REMOVED = Kind("job_removed", "job removed", phrase="removed")
+    ADDED = EventKind("job_added", "job added", phrase="added")
+    REMOVED = EventKind("job_removed", "job removed", phrase="removed")
     """The job has left Nomad's list without having been seen as stopped, as after ``nomad job stop -purge``."""
-    STOPPED = Kind("job_stopped", "job stopped", phrase="stopped")
-    STARTED = Kind("job_started", "job started again", phrase="started again")
-    SCALED = Kind("job_scaled", "job scaled", phrase="scaled")
+    STOPPED = EventKind("job_stopped", "job stopped", phrase="stopped")
+    STARTED = EventKind("job_started", "job started again", phrase="started again")
+    SCALED = EventKind("job_scaled", "job scaled", phrase="scaled")
 
-    DOWN = Kind("job_down", "job down", logging.ERROR, phrase="down")
-    DEGRADED = Kind("job_degraded", "job degraded", logging.WARNING, phrase="degraded")
-    FAULTY = Kind("job_faulty", "job faulty", logging.WARNING, phrase="faulty")
-    RECOVERED = Kind("job_recovered", "job recovered", phrase="recovered")
+    DOWN = EventKind("job_down", "job down", logging.ERROR, phrase="down")
+    DEGRADED = EventKind("job_degraded", "job degraded", logging.WARNING, phrase="degraded")
+    FAULTY = EventKind("job_faulty", "job faulty", logging.WARNING, phrase="faulty")
+    RECOVERED = EventKind("job_recovered", "job recovered", phrase="recovered")
 
-    DEPLOYMENT_STARTED = Kind("deployment_started", "deployment started")
-    DEPLOYMENT_AWAITS_PROMOTION = Kind("deployment_awaits_promotion", "deployment waits for promotion")
-    DEPLOYMENT_AWAITS_REGION = Kind("deployment_awaits_region", "deployment waits for another region")
-    DEPLOYMENT_PAUSED = Kind("deployment_paused", "deployment paused")
-    DEPLOYMENT_CONTINUES = Kind("deployment_continues", "deployment continues")
-    DEPLOYMENT_FAILED = Kind("deployment_failed", "deployment failed", logging.WARNING)
-    DEPLOYMENT_ROLLED_BACK = Kind("deployment_rolled_back", "deployment rolled back", logging.WARNING)
-    DEPLOYMENT_ENDED = Kind("deployment_ended", "deployment ended")
+    DEPLOYMENT_STARTED = EventKind("deployment_started", "deployment started")
+    DEPLOYMENT_AWAITS_PROMOTION = EventKind("deployment_awaits_promotion", "deployment waits for promotion")
+    DEPLOYMENT_AWAITS_REGION = EventKind("deployment_awaits_region", "deployment waits for another region")
+    DEPLOYMENT_PAUSED = EventKind("deployment_paused", "deployment paused")
+    DEPLOYMENT_CONTINUES = EventKind("deployment_continues", "deployment continues")
+    DEPLOYMENT_FAILED = EventKind("deployment_failed", "deployment failed", logging.WARNING)
+    DEPLOYMENT_ROLLED_BACK = EventKind("deployment_rolled_back", "deployment rolled back", logging.WARNING)
+    DEPLOYMENT_ENDED = EventKind("deployment_ended", "deployment ended")
     """The deployment has succeeded or was cancelled. Neither kind is read, so they cannot be told apart."""
 
-    CHECKS_UNKNOWN = Kind("checks_unknown", "service checks cannot be read", logging.WARNING, phrase="cannot be read")
-    CHECKS_KNOWN = Kind("checks_known", "service checks are read again", phrase="are read again")
+    CHECKS_UNKNOWN = EventKind(
+        "checks_unknown", "service checks cannot be read", logging.WARNING, phrase="cannot be read"
+    )
+    CHECKS_KNOWN = EventKind("checks_known", "service checks are read again", phrase="are read again")
 
 
 def about_job(region: RegionKey, job: JobKey) -> Entity:
@@ -64,12 +66,12 @@ def scaling_event(job: Entity, group: str, old_count: int, new_count: int) -> Ev
     return Event(JobChange.SCALED, job, details=details, summary=f"group {group} from {old_count} to {new_count}")
 
 
-def deployment_event(kind: Kind, job: Entity, deployment: Deployment) -> Event:
+def deployment_event(kind: EventKind, job: Entity, deployment: Deployment) -> Event:
     """Return an event of a job's deployment."""
     return Event(kind, job, details={"version": str(deployment.version)}, summary=f"version {deployment.version}")
 
 
-def condition_event(kind: Kind, job: Entity, verdict: JobVerdict) -> Event:
+def condition_event(kind: EventKind, job: Entity, verdict: JobVerdict) -> Event:
     """Return the event of a job whose ``verdict`` has a new condition."""
     details = {"reason": str(verdict.state), "message": verdict.summary}
     return Event(kind, job, details=details, summary=verdict.summary)

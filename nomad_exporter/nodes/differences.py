@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator, Mapping
 
-from nomad_exporter.events.event import Event, Kind
+from nomad_exporter.events.event import Event, EventKind
 from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.conditions import GONE, MISSING, NodeCondition
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
@@ -13,7 +13,7 @@ from nomad_exporter.nomad.agent import RegionKey
 KnownNodes = Mapping[RegionKey, JudgedNodes]
 """The newest judged nodes of each region."""
 
-_ABSENCES: Mapping[NodeCondition, Kind] = {
+_ABSENCES: Mapping[NodeCondition, EventKind] = {
     NodeCondition.LOST: NodeChange.LOST,
     NodeCondition.DISCONNECTED: NodeChange.DISCONNECTED,
     NodeCondition.REPLACED: NodeChange.REPLACED,
@@ -55,7 +55,7 @@ def _region_events(region: RegionKey, old: JudgedNodes, new: JudgedNodes) -> Ite
             yield node_event(NodeChange.REPLACED, region, judged.node.name)
 
 
-def _condition_change(old: NodeCondition | None, new: NodeCondition) -> Kind | None:
+def _condition_change(old: NodeCondition | None, new: NodeCondition) -> EventKind | None:
     if new is old:
         return None
     if old in _ABSENCES and new not in GONE and new is not NodeCondition.UNKNOWN:
@@ -63,7 +63,7 @@ def _condition_change(old: NodeCondition | None, new: NodeCondition) -> Kind | N
     return _ABSENCES.get(new)
 
 
-def _driver_changes(old: JudgedNode | None, new: JudgedNode) -> Iterator[tuple[Kind, str]]:
+def _driver_changes(old: JudgedNode | None, new: JudgedNode) -> Iterator[tuple[EventKind, str]]:
     """Yield each driver whose health has changed. A driver that is no longer detected has not recovered."""
     old_drivers = old.node.drivers if old else ()
     unhealthy_before = {driver.name for driver in old_drivers if not driver.is_healthy}

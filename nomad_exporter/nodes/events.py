@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from nomad_exporter.events.event import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import RegionKey
 
 _NODES = Category("node", is_always_combined=True)
@@ -14,16 +14,16 @@ _NODES = Category("node", is_always_combined=True)
 class NodeChange:
     """The kinds of events between two reads of a node."""
 
-    LOST = Kind("node_lost", "node lost", logging.WARNING)
-    DISCONNECTED = Kind("node_disconnected", "node disconnected", logging.WARNING)
-    REPLACED = Kind("node_replaced", "node replaced")
-    BACK = Kind("node_back", "node back")
+    LOST = EventKind("node_lost", "node lost", logging.WARNING)
+    DISCONNECTED = EventKind("node_disconnected", "node disconnected", logging.WARNING)
+    REPLACED = EventKind("node_replaced", "node replaced")
+    BACK = EventKind("node_back", "node back")
     """A node that was lost, disconnected or replaced sends heartbeats again."""
-    DRIVER_UNHEALTHY = Kind("driver_unhealthy", "driver unhealthy", logging.WARNING)
-    DRIVER_HEALTHY = Kind("driver_healthy", "driver healthy again")
+    DRIVER_UNHEALTHY = EventKind("driver_unhealthy", "driver unhealthy", logging.WARNING)
+    DRIVER_HEALTHY = EventKind("driver_healthy", "driver healthy again")
 
 
-def node_event(kind: Kind, region: RegionKey, name: str, driver: str = "") -> Event:
+def node_event(kind: EventKind, region: RegionKey, name: str, driver: str = "") -> Event:
     """Return an event of the node ``name``. Give a ``driver`` if the event is about a task driver of the node."""
     # The line of a single node has the same fields as a combined line.
     node = Entity(_NODES, name, (("nodes", "1"), ("names", name)), agent=(region.cluster, name), region=region)

@@ -12,14 +12,14 @@ from nomad_exporter.agents.judge.quorum.state import VoterHealth
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import name_agents, shorten
-from nomad_exporter.events.event import Category, Entity, Event, Kind
+from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 
-VERDICT_KINDS: Mapping[tuple[Question, bool], Kind] = {
-    (Question.LIVE, True): Kind("live", "agent live", phrase="live"),
-    (Question.LIVE, False): Kind("not_live", "agent not live", logging.ERROR, phrase="not live"),
-    (Question.READY, True): Kind("ready", "agent ready", phrase="ready"),
-    (Question.READY, False): Kind("not_ready", "agent not ready", logging.WARNING, phrase="not ready"),
+VERDICT_KINDS: Mapping[tuple[Question, bool], EventKind] = {
+    (Question.LIVE, True): EventKind("live", "agent live", phrase="live"),
+    (Question.LIVE, False): EventKind("not_live", "agent not live", logging.ERROR, phrase="not live"),
+    (Question.READY, True): EventKind("ready", "agent ready", phrase="ready"),
+    (Question.READY, False): EventKind("not_ready", "agent not ready", logging.WARNING, phrase="not ready"),
 }
 """The kind of event of a verdict, by question and answer."""
 
@@ -69,12 +69,12 @@ def about_cluster(region: RegionKey) -> Entity:
     return Entity(_CLUSTERS, region.cluster, fields, region=region)
 
 
-def cluster_kind(previous: ClusterStatus | None, status: ClusterStatus) -> Kind:
+def cluster_kind(previous: ClusterStatus | None, status: ClusterStatus) -> EventKind:
     """Return the kind of event with which a cluster enters a ``status``. ``previous`` is None for a first status."""
     lines = CLUSTER_LINES[status]
     if previous and lines.is_working and CLUSTER_LINES[previous].recovered:
-        return Kind(CLUSTER_EVENT, CLUSTER_LINES[previous].recovered)
-    return Kind(CLUSTER_EVENT, lines.entered, lines.level)
+        return EventKind(CLUSTER_EVENT, CLUSTER_LINES[previous].recovered)
+    return EventKind(CLUSTER_EVENT, lines.entered, lines.level)
 
 
 def cluster_event(previous: ClusterStatus | None, status: ClusterStatus, state: ClusterState) -> Event:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from nomad_exporter.base.clock import Clock, Instant
 from nomad_exporter.events.event import Event
-from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.events.log import EventLog
 from nomad_exporter.jobs.differences import KnownRegions, compare_jobs
 from nomad_exporter.nodes.differences import KnownNodes, compare_nodes
 from nomad_exporter.situation.differences import find_differences
@@ -27,7 +27,7 @@ class Watch:
     """
 
     def __init__(
-        self, log: ChangeLog, knowledge: Callable[[], Knowledge], clock: Clock, request_check: Callable[[], None]
+        self, log: EventLog, knowledge: Callable[[], Knowledge], clock: Clock, request_check: Callable[[], None]
     ) -> None:
         self._log = log
         self._knowledge = knowledge

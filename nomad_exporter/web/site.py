@@ -37,7 +37,7 @@ class Site(Knowledge):
     reload: Callable[[], Future[None]] | None = None
     """Requests a reload, whose future may raise ReloadError. None if reloading over HTTP is disabled."""
     recent_events: Callable[[], Sequence[DatedEvent]] = tuple
-    """Returns the newest events of the change log, the oldest first."""
+    """Returns the newest events of the event log, the oldest first."""
     sightings: Sightings = field(default_factory=Sightings)
     """When the scrapes have first shown each problem."""
     pacer: Pacer | None = None

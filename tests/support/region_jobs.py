@@ -1,4 +1,4 @@
-"""Hand-made jobs of whole regions, as the status page and the change log receive them."""
+"""Hand-made jobs of whole regions, as the status page and the event log receive them."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.events.limits import BURST_SECONDS
-from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.events.log import EventLog
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nodes.differences import KnownNodes
 from nomad_exporter.situation.watch import Watch
@@ -23,7 +23,7 @@ class Watched:
         self.nodes: KnownNodes = {}
         self.jobs: list[RegionJobs] = []
         self.now = AT
-        self.log = ChangeLog(lambda: self.now)
+        self.log = EventLog(lambda: self.now)
         self.watch = Watch(self.log, self._knowledge, lambda: self.now, request_check)
 
     def end_bursts(self) -> None:

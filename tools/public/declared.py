@@ -23,7 +23,7 @@ from nomad_exporter.config import file, web_file, web_tls
 from nomad_exporter.config.settings import AGENT, DISCOVER, FILE_VARIABLE, FORMER, SETTINGS
 from nomad_exporter.discovery.targets import target_group
 from nomad_exporter.discovery.trust import Refusal
-from nomad_exporter.events.event import Kind
+from nomad_exporter.events.event import EventKind
 from nomad_exporter.events.limits import TRUNCATED
 from nomad_exporter.http_server.tls import CURVES
 from nomad_exporter.jobs.events import JobChange
@@ -121,9 +121,9 @@ def events() -> Iterator[str]:
     return chain([CLUSTER_EVENT], (kind.name for kind in kinds))
 
 
-def kinds_in(table: type) -> list[Kind]:
+def kinds_in(table: type) -> list[EventKind]:
     """Return the kinds of events that are the attributes of a class."""
-    return [value for value in vars(table).values() if isinstance(value, Kind)]
+    return [value for value in vars(table).values() if isinstance(value, EventKind)]
 
 
 def metrics() -> Iterator[str]:

@@ -31,7 +31,7 @@ _IS_OF_PROVIDER: Mapping[Provider, str] = {
 }
 
 
-class Allocation(Struct, frozen=True, kw_only=True, gc=False):
+class CheckedAllocation(Struct, frozen=True, kw_only=True, gc=False):
     """A running allocation that is neither a canary nor about to stop."""
 
     origin: Origin
@@ -55,7 +55,7 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
 class AllocationList:
     """The allocations of the jobs that have checks of the ``providers``. That includes their groups without checks."""
 
-    by_id: Mapping[str, Allocation] = field(default_factory=dict)
+    by_id: Mapping[str, CheckedAllocation] = field(default_factory=dict)
     providers: frozenset[Provider] = frozenset()
     index: int | None = None
 
@@ -97,14 +97,14 @@ def list_request(expression: str, providers: frozenset[Provider], options: JobOp
     return JobRequest(path, partial(_decode, providers, options), Capability.READ_JOB, accepts_gzip=True)
 
 
-class _Entry(AllocationEntry, kw_only=True):
+class _CheckedEntry(AllocationEntry, kw_only=True):
     id: Name = msgspec.field(name="ID")
     namespace: Name
     job_id: Name = msgspec.field(name="JobID")
     job_type: Name = ""
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = Decoder(list[_CheckedEntry])
 
 
 def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -> AllocationList:
@@ -113,7 +113,7 @@ def _decode(providers: frozenset[Provider], options: JobOptions, reply: Reply) -
         job = job_key(entry.namespace, entry.job_id)
         if entry.is_canary or entry.job_type in ("batch", "sysbatch") or not options.selects(job):
             continue
-        by_id[entry.id] = Allocation(
+        by_id[entry.id] = CheckedAllocation(
             origin=entry.origin,
             job=job,
             namespace=entry.namespace,

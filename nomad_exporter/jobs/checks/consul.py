@@ -145,14 +145,16 @@ def _read_short_list(session: Session, ids: Sequence[str], before: ConsulMemory)
     return None
 
 
-def _lacks_a_service(target: Target, checks: Sequence[_Check]) -> bool:
+def _lacks_a_service(target: Target, checks: Sequence[_ConsulResult]) -> bool:
     """Return whether Consul leaves out a checked service of the allocation, as it does if the token may not read it."""
     listed = {check.service_name for check in checks}
     defined = {each.service for each in target.definition.consul_checks if each.on_update != OnUpdate.IGNORE}
     return not all(any(fnmatchcase(name, pattern) for name in listed) for pattern in defined - listed)
 
 
-def _observe(target: Target, agent: str | None, checks: Sequence[_Check], listed: _Listed, now: Instant) -> Observation:
+def _observe(
+    target: Target, agent: str | None, checks: Sequence[_ConsulResult], listed: _Listed, now: Instant
+) -> Observation:
     """Return what the list says about an allocation whose services are registered with this Consul ``agent``."""
     if not listed.by_allocation:
         return _NOTHING_VISIBLE
@@ -181,7 +183,7 @@ def _dead_agent(agent: str) -> Failure:
     )
 
 
-def _failed_run(check: _Check, target: Target, now: Instant) -> FailedRun | None:
+def _failed_run(check: _ConsulResult, target: Target, now: Instant) -> FailedRun | None:
     """Return the failed run of a check, or None if its status is one that the job accepts."""
     # The alias check of a Connect sidecar only repeats the checks of its service, and their maintenance.
     if check.status == "passing" or check.type == "alias":
@@ -206,7 +208,7 @@ def _failed_run(check: _Check, target: Target, now: Instant) -> FailedRun | None
     )
 
 
-class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
+class _ConsulResult(Struct, gc=False, kw_only=True, rename="pascal"):
     node: str
     check_id: str = msgspec.field(name="CheckID")
     name: str = ""
@@ -224,12 +226,12 @@ class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
 class _Listed:
     """A list of checks, sorted by what they are about."""
 
-    by_allocation: Mapping[str, Sequence[_Check]]
+    by_allocation: Mapping[str, Sequence[_ConsulResult]]
     live_agents: frozenset[str]
     agents_in_maintenance: frozenset[str]
 
 
-_BODY = Decoder(list[_Check])
+_BODY = Decoder(list[_ConsulResult])
 
 
 def _request(expression: str) -> Request[_Listed]:

@@ -14,7 +14,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 from msgspec.json import Decoder
 
-from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList
+from nomad_exporter.jobs.checks.allocations import AllocationList, CheckedAllocation
 from nomad_exporter.jobs.read.check_results import Provider
 from nomad_exporter.jobs.read.endpoints.fields import Name, Nanoseconds, escape, shown, to_seconds
 from nomad_exporter.jobs.read.endpoints.specification import DEFAULT_HEALTHY_DEADLINE
@@ -59,7 +59,7 @@ class GroupDefinition(Struct, frozen=True, kw_only=True, gc=False):
     """False if Nomad can call an allocation healthy before it answers, as with ``health_check = "task_states"``."""
 
 
-class Details(Struct, frozen=True, kw_only=True, gc=False):
+class AllocationDetails(Struct, frozen=True, kw_only=True, gc=False):
     """The details of one allocation, as of its change at the Unix time ``changed``."""
 
     changed: float
@@ -80,7 +80,7 @@ _NO_DEFINITION = GroupDefinition()
 class KnownDetails:
     """The details that were read of running allocations."""
 
-    by_id: Mapping[str, Details] = field(default_factory=dict)
+    by_id: Mapping[str, AllocationDetails] = field(default_factory=dict)
     samples: Mapping[Version, str] = field(default_factory=dict)
     """The ID of the allocation that stands for a version of a job.
 
@@ -88,21 +88,21 @@ class KnownDetails:
     the allocation from which it was read still runs.
     """
 
-    def definition_of(self, allocation: Allocation) -> GroupDefinition | None:
+    def definition_of(self, allocation: CheckedAllocation) -> GroupDefinition | None:
         """Return the definition of an allocation's task group, or None if its version of the job was not read."""
         sample = self.samples.get((allocation.job, allocation.version))
         if sample is None:
             return None
         return self.by_id[sample].groups.get(allocation.group, _NO_DEFINITION)
 
-    def current(self, allocation: Allocation) -> Details | None:
+    def current(self, allocation: CheckedAllocation) -> AllocationDetails | None:
         """Return the details of an allocation, unless the allocation has changed since they were read."""
         details = self.by_id.get(allocation.id)
         return details if details and details.changed == allocation.changed else None
 
 
 def read_details(
-    session: JobSession, allocations: AllocationList, wanted: Iterable[Allocation], previous: KnownDetails
+    session: JobSession, allocations: AllocationList, wanted: Iterable[CheckedAllocation], previous: KnownDetails
 ) -> KnownDetails:
     """Read the details of the ``wanted`` allocations, and of one allocation for each unknown version of a job."""
     running = allocations.by_id
@@ -127,12 +127,12 @@ def read_details(
     return KnownDetails(by_id=by_id, samples=samples)
 
 
-def _request(allocation: Allocation) -> JobRequest[Details | None]:
+def _request(allocation: CheckedAllocation) -> JobRequest[AllocationDetails | None]:
     path = f"/v1/allocation/{escape(allocation.id)}?namespace={escape(allocation.namespace)}"
     return JobRequest(path, partial(_decode, allocation), Capability.READ_JOB, statuses=(200, 404))
 
 
-class _Check(Struct, gc=False, rename="pascal"):
+class _CheckBlock(Struct, gc=False, rename="pascal"):
     name: Name = ""
     on_update: Name = ""
     interval: Nanoseconds = 0
@@ -142,14 +142,14 @@ class _Check(Struct, gc=False, rename="pascal"):
 class _Service(Struct, gc=False, rename="pascal"):
     name: Name = ""
     provider: Name = ""
-    checks: list[_Check] | None = None
+    checks: list[_CheckBlock] | None = None
 
 
 class _Lifecycle(Struct, gc=False, rename="pascal"):
     sidecar: bool = False
 
 
-class _Task(Struct, gc=False, rename="pascal"):
+class _TaskWithServices(Struct, gc=False, rename="pascal"):
     services: list[_Service] | None = None
     lifecycle: _Lifecycle | None = None
 
@@ -159,10 +159,10 @@ class _Strategy(Struct, gc=False, rename="pascal"):
     healthy_deadline: Nanoseconds = 0
 
 
-class _Group(Struct, gc=False, rename="pascal"):
+class _GroupWithServices(Struct, gc=False, rename="pascal"):
     name: Name = ""
     services: list[_Service] | None = None
-    tasks: list[_Task] | None = None
+    tasks: list[_TaskWithServices] | None = None
     update: _Strategy | None = None
     migrate: _Strategy | None = None
 
@@ -173,7 +173,7 @@ class _Group(Struct, gc=False, rename="pascal"):
 
 
 class _Job(Struct, gc=False, rename="pascal"):
-    task_groups: list[_Group] | None = None
+    task_groups: list[_GroupWithServices] | None = None
 
 
 class _Event(Struct, gc=False, rename="pascal"):
@@ -181,25 +181,25 @@ class _Event(Struct, gc=False, rename="pascal"):
     time: Nanoseconds = 0
 
 
-class _TaskState(Struct, gc=False, rename="pascal"):
+class _TaskEvents(Struct, gc=False, rename="pascal"):
     events: list[_Event] | None = None
 
 
-class _DeploymentStatus(Struct, gc=False, rename="pascal"):
+class _DeploymentHealth(Struct, gc=False, rename="pascal"):
     healthy: bool | None = None
     timestamp: Annotated[datetime, Meta(tz=True)] | None = None
 
 
-class _Body(Struct, gc=False, rename="pascal"):
+class _AllocationBody(Struct, gc=False, rename="pascal"):
     job: _Job
-    task_states: dict[str, _TaskState] | None = None
-    deployment_status: _DeploymentStatus | None = None
+    task_states: dict[str, _TaskEvents] | None = None
+    deployment_status: _DeploymentHealth | None = None
 
 
-_BODY = Decoder(_Body)
+_BODY = Decoder(_AllocationBody)
 
 
-def _decode(allocation: Allocation, reply: Reply) -> Details | None:
+def _decode(allocation: CheckedAllocation, reply: Reply) -> AllocationDetails | None:
     if reply.body.startswith(b"alloc not found"):
         return None
     body = _BODY.decode(reply.body)
@@ -207,7 +207,7 @@ def _decode(allocation: Allocation, reply: Reply) -> Details | None:
     events = [event for state in (body.task_states or {}).values() for event in state.events or ()]
     starts = [to_seconds(event.time) for event in events if event.type in _STARTS]
     last_start = max(starts, default=allocation.origin.created)
-    return Details(
+    return AllocationDetails(
         changed=allocation.changed,
         groups=groups,
         last_start=last_start,
@@ -217,13 +217,13 @@ def _decode(allocation: Allocation, reply: Reply) -> Details | None:
     )
 
 
-def _is_judged_since(start: float, status: _DeploymentStatus | None, group: GroupDefinition) -> bool:
+def _is_judged_since(start: float, status: _DeploymentHealth | None, group: GroupDefinition) -> bool:
     if status is None or status.healthy is None or status.timestamp is None or status.timestamp.timestamp() < start:
         return False
     return not status.healthy or group.is_health_by_checks
 
 
-def _definition(group: _Group) -> GroupDefinition:
+def _definition(group: _GroupWithServices) -> GroupDefinition:
     # A task that is meant to end, such as a prestart task, takes its services with it. So its checks do not count.
     lasting_tasks = [task for task in group.tasks or () if task.lifecycle is None or task.lifecycle.sidecar]
     services = [*(group.services or ()), *(service for task in lasting_tasks for service in task.services or ())]
@@ -245,7 +245,7 @@ def _definition(group: _Group) -> GroupDefinition:
     )
 
 
-def _consul_check(service: _Service, check: _Check) -> ConsulCheck:
+def _consul_check(service: _Service, check: _CheckBlock) -> ConsulCheck:
     return ConsulCheck(
         service=_as_pattern(service.name),
         name=_as_pattern(check.name),

@@ -153,7 +153,7 @@ def _request(target: Target) -> Request[Sighting | Failure | None]:
     return Request(path, _decode, statuses=(200, 404))
 
 
-class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
+class _NomadResult(Struct, gc=False, kw_only=True, rename="pascal"):
     service: Name = ""
     check: Name = ""
     mode: Name = ""
@@ -161,7 +161,7 @@ class _Check(Struct, gc=False, kw_only=True, rename="pascal"):
     timestamp: Count = 0
 
 
-_BODY = Decoder(dict[Name, _Check] | None)
+_BODY = Decoder(dict[Name, _NomadResult] | None)
 
 
 def _decode(reply: Reply) -> Sighting | Failure | None:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.checks.allocations import Allocation
+from nomad_exporter.jobs.checks.allocations import CheckedAllocation
 from nomad_exporter.jobs.checks.details import GroupDefinition, KnownDetails
 from nomad_exporter.nomad.failures import Failure
 
@@ -18,7 +18,7 @@ from nomad_exporter.nomad.failures import Failure
 class Target(NamedTuple):
     """An allocation whose checks are to be read."""
 
-    allocation: Allocation
+    allocation: CheckedAllocation
     definition: GroupDefinition
 
     def has_changed_lately(self, now: Instant) -> bool:
@@ -64,7 +64,7 @@ Observation = Sighting | Absence | Failure
 """The outcome of an attempt to see the checks of an allocation."""
 
 
-class Streak(Struct, frozen=True, kw_only=True, gc=False):
+class CheckStreak(Struct, frozen=True, kw_only=True, gc=False):
     """A check that has failed in every sighting since it ``began``."""
 
     first: FailedRun
@@ -95,7 +95,7 @@ class Result(Struct, frozen=True, kw_only=True, gc=False):
     asked: Instant
     answered: Instant | None = None
     standing: Standing = Standing.UNDECIDED
-    streaks: tuple[Streak, ...] = ()
+    streaks: tuple[CheckStreak, ...] = ()
     passed_at: float = 0.0
     """The Unix time at which all checks were last known to pass. 0 if they were never seen passing."""
     failure: Failure | None = None
@@ -129,7 +129,7 @@ def next_result(
     return Result(asked=now, answered=now, standing=standing, streaks=streaks, passed_at=before.passed_at)
 
 
-def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[Streak, ...]:
+def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> tuple[CheckStreak, ...]:
     # After a failed read, the check may have passed unseen. So failures are counted anew, unless the allocation was
     # already failing.
     is_continued = before.failure is None or before.standing is Standing.FAILING
@@ -137,11 +137,11 @@ def _next_streaks(before: Result, failed: Iterable[FailedRun], now: Instant) -> 
     streaks = []
     for run in failed:
         streak = earlier.get(run.check_id)
-        streaks.append(replace(streak, newest=run) if streak else Streak(first=run, newest=run, began=now))
+        streaks.append(replace(streak, newest=run) if streak else CheckStreak(first=run, newest=run, began=now))
     return tuple(streaks)
 
 
-def _standing(streaks: tuple[Streak, ...], before: Result, start: _Start) -> Standing:
+def _standing(streaks: tuple[CheckStreak, ...], before: Result, start: _Start) -> Standing:
     """Return the standing of an allocation whose checks do not all pass."""
     is_repeated = any(streak.is_repeated for streak in streaks)
     # A restart does not end a fault, until the checks pass.

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.checks.allocations import Allocation, AllocationList, is_provider_used, read_allocations
+from nomad_exporter.jobs.checks.allocations import AllocationList, CheckedAllocation, is_provider_used, read_allocations
 from nomad_exporter.jobs.checks.consul import CONSUL_SECONDS, ConsulMemory, ask_consul
 from nomad_exporter.jobs.checks.details import KnownDetails, read_details
 from nomad_exporter.jobs.checks.nomad import ask_clients
@@ -123,7 +123,7 @@ def _read_usage(servers: JobSession, provider: Provider, before: Usage | None) -
     return Usage(may_be_used, servers.began)
 
 
-def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant) -> list[Allocation]:
+def _find_open_starts(allocations: AllocationList, before: Checks, now: Instant) -> list[CheckedAllocation]:
     """Return the allocations whose checks have failed in an earlier read, perhaps only because they are starting."""
     found = []
     for results in before.results.values():

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from msgspec import structs
 
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.jobs.checks.allocations import Allocation
-from nomad_exporter.jobs.checks.results import Result, Standing, Streak
+from nomad_exporter.jobs.checks.allocations import CheckedAllocation
+from nomad_exporter.jobs.checks.results import CheckStreak, Result, Standing
 from nomad_exporter.jobs.checks.source import Checks
 from nomad_exporter.jobs.read.check_results import FailingCheck, GroupChecks, JobChecks, Provider, RegionChecks
 from nomad_exporter.jobs.read.model import JobKey
@@ -54,12 +54,12 @@ class _Seen(NamedTuple):
         return self.result is not None and self.result.standing in standings
 
 
-class _Fault(NamedTuple):
+class _CheckFault(NamedTuple):
     """A check that keeps failing in an allocation."""
 
-    allocation: Allocation
+    allocation: CheckedAllocation
     provider: Provider
-    streak: Streak
+    streak: CheckStreak
     seconds: float
     """For how long the check was seen failing."""
 
@@ -72,7 +72,7 @@ class _Member(NamedTuple):
     """An allocation of a task group, with what each of its monitored providers has shown."""
 
     seen: Sequence[_Seen]
-    faults: Sequence[_Fault]
+    faults: Sequence[_CheckFault]
 
 
 def sum_checks(checks: Checks) -> SummedChecks:
@@ -106,7 +106,7 @@ def as_outdated(checks: RegionChecks, failure: Failure | None) -> RegionChecks:
     return replace(checks, by_job=by_job, is_current=False, failure=failure)
 
 
-def _look_up(allocation: Allocation, checks: Checks) -> list[_Seen]:
+def _look_up(allocation: CheckedAllocation, checks: Checks) -> list[_Seen]:
     definition = checks.details.definition_of(allocation)
     if definition is None:
         # After an update in place, the results of the previous version are the best that is known.
@@ -129,12 +129,12 @@ def _judge_age(provider: Provider, result: Result | None, now: Instant) -> _Seen
     return _Seen(provider, result, failure is not None or result.standing is Standing.UNDECIDED, failure)
 
 
-def _find_faults(allocation: Allocation, seen: Sequence[_Seen]) -> Iterator[_Fault]:
+def _find_faults(allocation: CheckedAllocation, seen: Sequence[_Seen]) -> Iterator[_CheckFault]:
     for provider, result, *_ in seen:
         if provider and result and result.answered and result.standing is Standing.FAILING:
             for streak in result.streaks:
                 if streak.is_repeated:
-                    yield _Fault(allocation, provider, streak, result.answered.since(streak.began))
+                    yield _CheckFault(allocation, provider, streak, result.answered.since(streak.began))
 
 
 def _sum_job(groups: dict[str, list[_Member]]) -> JobChecks:

@@ -27,7 +27,7 @@ _DEFAULT_NAME = 'service: "'
 """If a check has no name, Nomad gives it a name that begins with this text."""
 
 
-class _Fault(NamedTuple):
+class _GroupFault(NamedTuple):
     """A task group in which checks fail."""
 
     group: Group
@@ -72,22 +72,22 @@ def with_checks(verdict: JobVerdict, job: Job, checks: JobChecks) -> JobVerdict:
     )
 
 
-def _how_bad(fault: _Fault) -> tuple[int, bool, bool]:
+def _how_bad(fault: _GroupFault) -> tuple[int, bool, bool]:
     """Return the key that sorts the fault that matters most to the front."""
     return fault.condition.rank, not fault.checks.was_healthy, not fault.checks.is_confirmed
 
 
-def _find_faults(job: Job, checks: JobChecks) -> list[_Fault]:
+def _find_faults(job: Job, checks: JobChecks) -> list[_GroupFault]:
     # The checks can be a few seconds older than the counts, and so be about a group that has stopped since.
     groups = {group.name: group for group in job.groups if group.wanted != 0 and group.running != 0}
     return [
-        _Fault(groups[each.name], each, each.oldest_failure)
+        _GroupFault(groups[each.name], each, each.oldest_failure)
         for each in checks.groups
         if each.oldest_failure and each.name in groups
     ]
 
 
-def _worsened(verdict: JobVerdict, job: Job, fault: _Fault) -> JobVerdict:
+def _worsened(verdict: JobVerdict, job: Job, fault: _GroupFault) -> JobVerdict:
     if verdict.state in _STATES_THAT_EXPLAIN:
         return replace(verdict, condition=fault.condition)
     trouble = Trouble(
@@ -103,7 +103,7 @@ def _worsened(verdict: JobVerdict, job: Job, fault: _Fault) -> JobVerdict:
     )
 
 
-def _describe_fault(job: Job, fault: _Fault) -> str:
+def _describe_fault(job: Job, fault: _GroupFault) -> str:
     failing = fault.checks.failing
     allocations = f"{failing} of {format_count(fault.running, 'allocation')}{name_groups(job, [fault.group])}"
     if fault.checks.warning == failing:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from nomad_exporter.jobs.read.details import Details
+from nomad_exporter.jobs.read.details import RegionDetails
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
 from nomad_exporter.jobs.read.evidence import needs_lifecycles
 from nomad_exporter.jobs.read.run_lists import RunLists
@@ -17,7 +17,7 @@ class Answers:
 
     job_list: JobList
     run_lists: RunLists
-    details: Details
+    details: RegionDetails
     facts: JobFacts
     eligible_nodes: frozenset[str] | None
     """The IDs of the nodes that can get allocations. None if the nodes are not known."""

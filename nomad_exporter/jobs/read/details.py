@@ -33,7 +33,7 @@ _NO_QUEUE = Queue()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Details:
+class RegionDetails:
     """What ``read-job`` shows about all jobs of a region."""
 
     access: Mapping[str, Access] = field(default_factory=dict)
@@ -51,8 +51,8 @@ class Details:
 
 
 def read_details(
-    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, previous: Details
-) -> Details | Failure:
+    session: JobSession, jobs: Sequence[ListedJob], run_lists: RunLists, previous: RegionDetails
+) -> RegionDetails | Failure:
     """Read the details about these jobs, as far as the token allows.
 
     If the token is at fault, return no details. If the deployments cannot be read for any other reason, return the
@@ -65,14 +65,14 @@ def read_details(
             return index
         if session.has_jobs_token:
             session.report(replace(index, detail=f"jobs token: {index.detail}", remedy=_DENIAL_REMEDY))
-        return Details(access=dict.fromkeys(namespaces, Access(is_granted=False, checked=session.began)))
+        return RegionDetails(access=dict.fromkeys(namespaces, Access(is_granted=False, checked=session.began)))
 
     access = check_access(session, namespaces, previous.access if previous.is_token_accepted else {})
     granted = frozenset(namespace for namespace, known in access.items() if known.is_granted)
     deployments = _read_deployments(session, index, granted, previous.deployments)
     if isinstance(deployments, Failure):
         return deployments
-    return Details(
+    return RegionDetails(
         access=access,
         deployments=deployments,
         restless=_read_restless(session, granted, previous.restless),

@@ -30,7 +30,7 @@ from dataclasses import replace
 
 from nomad_exporter.jobs.read.answers import Answers
 from nomad_exporter.jobs.read.assembly import Memory, assemble
-from nomad_exporter.jobs.read.details import Details, read_details
+from nomad_exporter.jobs.read.details import RegionDetails, read_details
 from nomad_exporter.jobs.read.endpoints.dispatched import REVERSE_VERSION
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, read_job_list
 from nomad_exporter.jobs.read.model import Capability, Jobs, Obstacle
@@ -127,7 +127,7 @@ def _read_rest(
     run_lists = read_run_lists(
         session, selected, job_list, before.run_lists if before else None, can_reverse=can_reverse
     )
-    details = read_details(session, selected, run_lists, before.details if before else Details())
+    details = read_details(session, selected, run_lists, before.details if before else RegionDetails())
     if isinstance(details, Failure):
         return details
     is_at_rest = before is not None and _is_at_rest(run_lists, details, before)
@@ -136,7 +136,7 @@ def _read_rest(
     return Answers(job_list, run_lists, details, facts, options.eligible_nodes, options.nodes_index)
 
 
-def _is_at_rest(run_lists: RunLists, details: Details, before: Answers) -> bool:
+def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:
     """Return whether the lists that show which jobs need their allocations read are those of the previous read."""
     return (
         run_lists.job_list is before.job_list

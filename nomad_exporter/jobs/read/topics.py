@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from nomad_exporter.jobs.read.details import Details
+from nomad_exporter.jobs.read.details import RegionDetails
 from nomad_exporter.jobs.read.endpoints.allocations import Allocations, allocations_request
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
@@ -59,11 +59,11 @@ def _any_change(job: ListedJob) -> Hashable:
     return job.spec_index, job.summary_index
 
 
-def _is_restarting(details: Details, job: ListedJob) -> bool:
+def _is_restarting(details: RegionDetails, job: ListedJob) -> bool:
     return job.key in details.restless.marks and any(summary.starting > 0 for summary in job.summaries.values())
 
 
-def _scale_revision(details: Details, job: ListedJob) -> Hashable:
+def _scale_revision(details: RegionDetails, job: ListedJob) -> Hashable:
     # A crash loop moves the summary before each read. If its counts came first each time, a slow server would leave no
     # time for the allocations, which show the loop. So these counts are only unsettled, and are read last.
     if _is_restarting(details, job):
@@ -71,7 +71,7 @@ def _scale_revision(details: Details, job: ListedJob) -> Hashable:
     return _any_change(job)
 
 
-def _is_scale_unsettled(details: Details, job: ListedJob, scale: Scale, seconds: float) -> bool:
+def _is_scale_unsettled(details: RegionDetails, job: ListedJob, scale: Scale, seconds: float) -> bool:
     if scale.is_purged or _is_restarting(details, job) or (seconds < HEALTH_SECONDS and scale.is_health_undecided):
         return True
     # The difference may be canaries. Their promotion moves no index.
@@ -91,7 +91,7 @@ def _are_allocations_unsettled(job: ListedJob, allocations: Allocations, seconds
     return False
 
 
-def _allocations_revision(details: Details, scales: Facts[Scale], job: ListedJob) -> Hashable:
+def _allocations_revision(details: RegionDetails, scales: Facts[Scale], job: ListedJob) -> Hashable:
     scale = scales.of(job)
     counts = tuple(scale.groups.values()) if scale else ()
     # An old Nomad calls a job dead until it has planned a replacement, and only the status shows that it has.
@@ -105,7 +105,7 @@ def read_job_facts(
     session: JobSession,
     jobs: Sequence[ListedJob],
     run_lists: RunLists,
-    details: Details,
+    details: RegionDetails,
     previous: JobFacts,
     *,
     is_at_rest: bool,
@@ -156,7 +156,7 @@ def read_job_facts(
     )
 
 
-def to_examine(job: ListedJob, run_lists: RunLists, details: Details, scale: Scale | None) -> Iterator[ListedJob]:
+def to_examine(job: ListedJob, run_lists: RunLists, details: RegionDetails, scale: Scale | None) -> Iterator[ListedJob]:
     """Yield the job itself, or those of its runs, of which the allocations are needed for a verdict."""
     if job.kind in KINDS_WITH_RUNS:
         for runs in run_lists.series_of(job):
@@ -168,7 +168,7 @@ def to_examine(job: ListedJob, run_lists: RunLists, details: Details, scale: Sca
         yield job
 
 
-def _shows_trouble(job: ListedJob, details: Details) -> bool:
+def _shows_trouble(job: ListedJob, details: RegionDetails) -> bool:
     """Return whether an allocation does not run or has ever failed. Only the allocations show if that is over."""
     for summary in job.summaries.values():
         if summary.starting > 0 or summary.queued > 0 or summary.unknown > 0 or summary.failed > 0 or summary.lost > 0:
@@ -176,7 +176,7 @@ def _shows_trouble(job: ListedJob, details: Details) -> bool:
     return job.key in details.restless.marks
 
 
-def _runs_to_examine(runs: Sequence[ListedJob], details: Details) -> Iterator[ListedJob]:
+def _runs_to_examine(runs: Sequence[ListedJob], details: RegionDetails) -> Iterator[ListedJob]:
     yield from (run for run in runs if not run.has_ended and not run.is_stopped and _shows_trouble(run, details))
     ended = sorted((run for run in runs if run.has_ended and not run.is_stopped), key=launch_time, reverse=True)
     yield from filter(has_mixed_results, ended)

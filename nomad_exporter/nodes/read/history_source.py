@@ -39,13 +39,13 @@ class _Event(msgspec.Struct, rename="pascal"):
     create_index: int = 0
 
 
-class _Node(msgspec.Struct, rename="pascal"):
+class _NodeWithEvents(msgspec.Struct, rename="pascal"):
     status: str
     events: Annotated[list[_Event], msgspec.Meta(min_length=1)]
     last_missed_heartbeat_index: int = 0
 
 
-_NODE = Decoder(_Node)
+_NODE = Decoder(_NodeWithEvents)
 
 
 def decode_history(reply: Reply) -> NodeHistory:

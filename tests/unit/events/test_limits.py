@@ -14,7 +14,7 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.base.text import name_agents
-from nomad_exporter.events.event import Event, Kind
+from nomad_exporter.events.event import Event, EventKind
 from nomad_exporter.events.limits import (
     BURST_SECONDS,
     MAX_BURSTS,
@@ -31,7 +31,7 @@ NAMES = [f"c{number}" for number in range(1, 413)]
 FAILED_FIELDS = {"event": "poll_failed", "reason": "refused"}
 
 
-def polled(agent: str, kind: Kind = AgentChange.POLL_FAILED, reason: str = "refused") -> Event:
+def polled(agent: str, kind: EventKind = AgentChange.POLL_FAILED, reason: str = "refused") -> Event:
     return Event(kind, about_agent(("default", agent)), {"reason": reason})
 
 

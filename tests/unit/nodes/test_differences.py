@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from nomad_exporter.events.event import Kind
+from nomad_exporter.events.event import EventKind
 from nomad_exporter.events.limits import MAX_LINES
-from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.events.log import EventLog
 from nomad_exporter.nodes.differences import compare_nodes
 from nomad_exporter.nodes.events import NodeChange, node_event
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
@@ -42,7 +42,7 @@ LOST = down("a", modify_index=5)
         ([], [node("a")], []),
     ],
 )
-def test_change_of_a_node(old: list[Node], new: list[Node], changes: list[Kind]) -> None:
+def test_change_of_a_node(old: list[Node], new: list[Node], changes: list[EventKind]) -> None:
     before = judged(*old, ago=30)
 
     _, events = compare_nodes({REGION: before}, {REGION: judged(*new, after=before)}, [REGION])
@@ -58,7 +58,7 @@ def test_region_is_remembered_while_it_is_unread_and_monitored() -> None:
 
 
 def lines_after(*reads: JudgedNodes) -> list[dict[str, str]]:
-    """Return the fields of the lines that a change log writes for these reads, all within one instant."""
+    """Return the fields of the lines that an event log writes for these reads, all within one instant."""
     watched = Watched()
     with recorded_log("nomad_exporter.events.log") as records:
         for nodes in reads:
@@ -103,7 +103,7 @@ def test_node_that_reports_many_drivers_cannot_fill_the_log() -> None:
 
 
 def test_recent_changes_have_the_nodes_of_the_named_agents() -> None:
-    log = ChangeLog(lambda: NOW)
+    log = EventLog(lambda: NOW)
     log.add([node_event(NodeChange.LOST, REGION, name) for name in ("a", "b")])
     log.add([node_event(NodeChange.DRIVER_UNHEALTHY, REGION, "c", "docker")])
     log.flush()

@@ -10,7 +10,7 @@ import pytest
 
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.events.event import Event, Kind
+from nomad_exporter.events.event import Event, EventKind
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
@@ -138,7 +138,7 @@ def test_cluster_of_one_or_two_voters_does_not_warn(voters: int) -> None:
     lost = {name: dead(each) for name, each in fleet.items()}
 
     assert events_of(fleet) == events_of(expecting(voters, fleet)) == []
-    assert [event.kind for event in events_of(lost, fleet)][1:] == [Kind("cluster_state", "quorum recovered")]
+    assert [event.kind for event in events_of(lost, fleet)][1:] == [EventKind("cluster_state", "quorum recovered")]
     unknown = {name: after_poll(each, HEALTH, UNRESOLVED) for name, each in fleet.items()}
     levels = {event.kind.level for event in events_of(unknown, fleet) if event.log_fields()["state"] == "no_tolerance"}
     assert levels == {logging.INFO}

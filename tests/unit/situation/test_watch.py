@@ -29,7 +29,7 @@ def failed(agent: Agent) -> Event:
 
 @pytest.fixture
 def records() -> Iterator[list[logging.LogRecord]]:
-    """Yield the records that the change log writes."""
+    """Yield the records that the event log writes."""
     with recorded_log("nomad_exporter.events.log") as records:
         yield records
 

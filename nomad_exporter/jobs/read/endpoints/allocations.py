@@ -21,9 +21,9 @@ from nomad_exporter.jobs.read.endpoints.fields import (
 )
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.task_events import (
-    Event,
+    FailureStreak,
     Past,
-    Streak,
+    TaskEvent,
     missing_dependency,
     read_history,
     was_killed,
@@ -46,7 +46,7 @@ class Task(Struct, frozen=True, kw_only=True, gc=False):
     name: str
     state: str
     """Nomad's state: ``pending``, ``running`` or ``dead``."""
-    streak: Streak | None = None
+    streak: FailureStreak | None = None
     """The recent failures, including those in the allocations that this allocation has replaced."""
     last_step: float = 0.0
     """When the task last started or ended. 0 if it has done neither."""
@@ -100,14 +100,14 @@ class _TaskState(Struct, gc=False, rename="pascal"):
     state: Name = ""
     failed: bool = False
     restarts: int = 0
-    events: Annotated[list[Event], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
+    events: Annotated[list[TaskEvent], msgspec.Meta(max_length=EVENTS_LIMIT)] | None = None
 
 
 class _Transition(Struct, gc=False, rename="pascal"):
     migrate: bool | None = None
 
 
-class _Entry(AllocationEntry, kw_only=True):
+class _EntryWithTasks(AllocationEntry, kw_only=True):
     name: str = ""
     desired_status: Name
     client_status: Name
@@ -134,7 +134,7 @@ class _Context(NamedTuple):
     is_batch: bool
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = Decoder(list[_EntryWithTasks])
 
 
 def _decode(job: ListedJob, reply: Reply) -> Allocations:
@@ -143,7 +143,7 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
     entries.sort(key=lambda entry: entry.create_index)
     newest_version = max((entry.job_version for entry in entries if not entry.is_canary), default=0)
     is_on_each_node = job.type in ("system", "sysbatch")
-    by_place: dict[tuple[str, str, bool], list[_Entry]] = {}
+    by_place: dict[tuple[str, str, bool], list[_EntryWithTasks]] = {}
     for entry in entries:
         # A replacement has the name of the allocation that it replaces, such as "web.app[0]". So does a canary.
         slot = entry.node_id if is_on_each_node else entry.name
@@ -152,14 +152,14 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
     return tuple(allocation for chain in by_place.values() for allocation in _current(chain, context))
 
 
-def _current(chain: Sequence[_Entry], context: _Context) -> Iterator[Allocation]:
+def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Allocation]:
     """Yield the live allocations of one place and its last allocation. ``chain`` has the oldest allocation first."""
     last = _last(chain)
-    failed_tasks: Mapping[str, Streak] = {}
+    failed_tasks: Mapping[str, FailureStreak] = {}
     previous_version = None
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
-        inherited: Mapping[str, Streak] = failed_tasks if entry.job_version == previous_version else {}
+        inherited: Mapping[str, FailureStreak] = failed_tasks if entry.job_version == previous_version else {}
         allocation = _allocation(entry, inherited, context)
         if allocation.is_live or entry is last:
             yield allocation
@@ -169,7 +169,7 @@ def _current(chain: Sequence[_Entry], context: _Context) -> Iterator[Allocation]
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
 
 
-def _last(chain: Sequence[_Entry]) -> _Entry:
+def _last(chain: Sequence[_EntryWithTasks]) -> _EntryWithTasks:
     """Return the newest allocation of a place, unless Nomad has stopped it because an older one has reconnected."""
     newest = chain[-1]
     if newest.desired_status == "run":
@@ -178,7 +178,7 @@ def _last(chain: Sequence[_Entry]) -> _Entry:
     return next((entry for entry in kept if entry.client_status in ("running", "complete")), newest)
 
 
-def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Context) -> Allocation:
+def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], context: _Context) -> Allocation:
     origin = entry.origin
     states = {shown(name): state for name, state in (entry.task_states or {}).items()}
     if not states and entry.client_status == "pending":
@@ -207,7 +207,7 @@ def _allocation(entry: _Entry, inherited: Mapping[str, Streak], context: _Contex
     )
 
 
-def _has_finished(entry: _Entry) -> bool:
+def _has_finished(entry: _EntryWithTasks) -> bool:
     if entry.client_status != "complete" or entry.has_timed_out:
         return False
     events_by_task = [state.events or () for state in (entry.task_states or {}).values()]
@@ -217,7 +217,7 @@ def _has_finished(entry: _Entry) -> bool:
     return has_exited or entry.desired_status == "run"
 
 
-def _task(name: str, state: _TaskState, past: Past, entry: _Entry) -> Task:
+def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> Task:
     events = state.events or ()
     streak, last_step = read_history(events, past)
     # Such a task has finished its work, or was killed together with the task that has failed.

@@ -123,7 +123,7 @@ class _GroupState(Struct, gc=False, rename="pascal"):
     progress_deadline: Nanoseconds = 0
 
 
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+class _DeploymentEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     id: str = msgspec.field(name="ID", default="")
     namespace: str
     job_id: str = msgspec.field(name="JobID")
@@ -138,7 +138,7 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
     modify_time: Nanoseconds = 0
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = Decoder(list[_DeploymentEntry])
 
 
 def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply: Reply) -> Deployments:
@@ -158,7 +158,7 @@ def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply
 
 
 def _newest_by_job(
-    oldest_first: Iterable[_Entry], before: Mapping[JobKey, ListedDeployment], now: float
+    oldest_first: Iterable[_DeploymentEntry], before: Mapping[JobKey, ListedDeployment], now: float
 ) -> dict[JobKey, ListedDeployment]:
     newest = {job_key(entry.namespace, entry.job_id): entry for entry in oldest_first}
     return {key: _listed(entry, before.get(key), now) for key, entry in newest.items()}
@@ -176,7 +176,7 @@ def _expiry(failure: ListedDeployment) -> float:
     return failure.deployment.last_change + FAILURE_SECONDS
 
 
-def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> ListedDeployment:
+def _listed(entry: _DeploymentEntry, before: ListedDeployment | None, now: float) -> ListedDeployment:
     groups = (entry.task_groups or {}).values()
     deployment = Deployment(
         id=entry.id,
@@ -196,7 +196,7 @@ def _listed(entry: _Entry, before: ListedDeployment | None, now: float) -> Liste
     )
 
 
-def _status(entry: _Entry, groups: Collection[_GroupState]) -> DeploymentStatus:
+def _status(entry: _DeploymentEntry, groups: Collection[_GroupState]) -> DeploymentStatus:
     status = _STATUSES[entry.status]
     if status is DeploymentStatus.FAILED and _ROLLING_BACK in entry.status_description:
         return DeploymentStatus.ROLLED_BACK
@@ -213,7 +213,7 @@ def _awaits_promotion(groups: Collection[_GroupState]) -> bool:
     return all(group.healthy_allocs >= group.desired_canaries for group in unpromoted)
 
 
-def _last_change(entry: _Entry, before: ListedDeployment | None, now: float) -> float:
+def _last_change(entry: _DeploymentEntry, before: ListedDeployment | None, now: float) -> float:
     if entry.modify_time > 0:
         return to_seconds(entry.modify_time)
     # Before Nomad 1.9.2, a deployment has no times. Some later versions erase the time when it fails.

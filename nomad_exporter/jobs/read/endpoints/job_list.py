@@ -152,7 +152,7 @@ class _JobSummary(Struct, gc=False, rename="pascal"):
     modify_index: int = 0
 
 
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+class _JobEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     id: Name = msgspec.field(name="ID")
     parent_id: Name = msgspec.field(name="ParentID", default="")
     namespace: Name
@@ -170,7 +170,7 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
 
 
 _BODY = Decoder(list[msgspec.Raw])
-_ENTRY = Decoder(_Entry)
+_ENTRY = Decoder(_JobEntry)
 
 
 def decode_job_list(
@@ -252,7 +252,7 @@ def _decode_entry(raw: msgspec.Raw, meta_keys: tuple[str, ...]) -> ListedJob | N
     )
 
 
-def _kind(entry: _Entry) -> JobKind:
+def _kind(entry: _JobEntry) -> JobKind:
     # A job that is both parameterized and periodic launches nothing itself. Only its dispatched copies do.
     if entry.parameterized_job:
         return JobKind.PARAMETERIZED

@@ -29,7 +29,7 @@ _PATH = "/v1/evaluations?namespace=*"
 _INDEX = JobRequest(f"{_PATH}&prefix=00000000", decode_index, Capability.READ_JOB)
 
 
-class Evaluation(NamedTuple):
+class PendingEvaluation(NamedTuple):
     """A pending evaluation."""
 
     key: JobKey
@@ -42,7 +42,7 @@ class Evaluation(NamedTuple):
 class Pending:
     """The oldest pending evaluations of a region."""
 
-    by_id: Mapping[str, Evaluation] = field(default_factory=dict)
+    by_id: Mapping[str, PendingEvaluation] = field(default_factory=dict)
     index: int | None = None
     namespaces: frozenset[str] = frozenset()
     """The namespaces in which the token was known to have ``read-job`` when the list was read."""
@@ -60,7 +60,7 @@ def read_pending(session: JobSession, namespaces: frozenset[str], previous: Pend
     return session.get(JobRequest(path, partial(_decode_pending, namespaces), Capability.READ_JOB, accepts_gzip=True))
 
 
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+class _EvaluationEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     id: Name = msgspec.field(name="ID")
     namespace: Name
     job_id: Name = msgspec.field(name="JobID")
@@ -70,10 +70,10 @@ class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
     wait_until: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = Decoder(list[_EvaluationEntry])
 
 
-def _dated_entries(reply: Reply) -> list[_Entry]:
+def _dated_entries(reply: Reply) -> list[_EvaluationEntry]:
     """Return the evaluations of which it is known when they are due."""
     entries = _BODY.decode(reply.body)
     if len(entries) > EVALUATIONS_LIMIT:
@@ -82,7 +82,7 @@ def _dated_entries(reply: Reply) -> list[_Entry]:
     return [entry for entry in entries if entry.create_time > 0 and entry.wait == 0]
 
 
-def _due(entry: _Entry) -> float:
+def _due(entry: _EvaluationEntry) -> float:
     created = to_seconds(entry.create_time)
     if entry.wait_until is None:
         return created
@@ -91,7 +91,8 @@ def _due(entry: _Entry) -> float:
 
 def _decode_pending(namespaces: frozenset[str], reply: Reply) -> Pending:
     by_id = {
-        entry.id: Evaluation(job_key(entry.namespace, entry.job_id), _due(entry)) for entry in _dated_entries(reply)
+        entry.id: PendingEvaluation(job_key(entry.namespace, entry.job_id), _due(entry))
+        for entry in _dated_entries(reply)
     }
     return Pending(by_id=by_id, index=decode_index(reply), namespaces=namespaces)
 

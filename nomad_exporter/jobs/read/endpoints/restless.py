@@ -61,13 +61,13 @@ def _request(expression: str, namespaces: frozenset[str]) -> JobRequest[Restless
     return JobRequest(path, partial(_decode, namespaces), Capability.READ_JOB, accepts_gzip=True)
 
 
-class _Entry(Struct, gc=False, kw_only=True, rename="pascal"):
+class _RestlessEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     namespace: str
     job_id: str = msgspec.field(name="JobID")
     modify_index: int = 0
 
 
-_BODY = Decoder(list[_Entry])
+_BODY = Decoder(list[_RestlessEntry])
 
 
 def _decode(namespaces: frozenset[str], reply: Reply) -> Restless:

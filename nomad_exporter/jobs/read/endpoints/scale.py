@@ -42,11 +42,11 @@ class Scale(Struct, frozen=True, gc=False):
         return any(group.running < group.desired or group.unhealthy for group in self.groups.values())
 
 
-class _Body(Struct, rename="pascal"):
+class _ScaleBody(Struct, rename="pascal"):
     task_groups: dict[Name, GroupScale]
 
 
-_BODY = Decoder(_Body)
+_BODY = Decoder(_ScaleBody)
 
 
 def scale_request(job: ListedJob) -> JobRequest[Scale]:

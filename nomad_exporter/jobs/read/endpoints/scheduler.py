@@ -13,11 +13,11 @@ class _Configuration(Struct, rename="pascal"):
     pause_eval_broker: bool = False
 
 
-class _Body(Struct, rename="pascal"):
+class _SchedulerBody(Struct, rename="pascal"):
     scheduler_config: _Configuration
 
 
-_BODY = Decoder(_Body)
+_BODY = Decoder(_SchedulerBody)
 
 
 def _decode(reply: Reply) -> bool:

@@ -75,13 +75,13 @@ class _Group(Struct, rename="pascal"):
     tasks: list[_Task] | None = None
 
 
-class _Body(Struct, rename="pascal"):
+class _SpecificationBody(Struct, rename="pascal"):
     id: Name = msgspec.field(name="ID", default="")
     periodic: _Periodic | None = None
     task_groups: list[_Group] | None = None
 
 
-_BODY = Decoder(_Body)
+_BODY = Decoder(_SpecificationBody)
 
 
 def specification_request(job: ListedJob) -> JobRequest[Specification]:

@@ -31,7 +31,7 @@ class _Details(Struct, gc=False):
     oom_killed: str = ""
 
 
-class Event(Struct, gc=False, kw_only=True, rename="pascal"):
+class TaskEvent(Struct, gc=False, kw_only=True, rename="pascal"):
     """An event as Nomad sends it. It must not outlive the decoding."""
 
     type: str
@@ -45,7 +45,7 @@ class Event(Struct, gc=False, kw_only=True, rename="pascal"):
     details: _Details | None = None
 
 
-class Streak(Struct, frozen=True, kw_only=True, gc=False):
+class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
     """The failures of a task between which it has not run well. The cause is that of the newest failure."""
 
     cause: Cause
@@ -62,7 +62,7 @@ class Past(NamedTuple):
     """What is known about a task besides its events."""
 
     origin: Origin
-    inherited: Streak | None
+    inherited: FailureStreak | None
     """The streak of the same task in the allocation that this allocation has replaced."""
     restarts: int
     """All restarts of the task, including those whose events are gone."""
@@ -72,10 +72,10 @@ class Past(NamedTuple):
     """When the allocation last changed, if the task is pending. Otherwise None."""
 
 
-class History(NamedTuple):
+class TaskHistory(NamedTuple):
     """What the events of a task show."""
 
-    streak: Streak | None
+    streak: FailureStreak | None
     last_step: float
     """When the task last started or ended. 0 if it has done neither."""
 
@@ -114,7 +114,7 @@ _ORDERLY_ENDS = ("Leader Task Dead", "Main Tasks Dead")
 """The events after which Nomad kills a task because the work of its allocation is done."""
 
 
-def read_history(events: Sequence[Event], past: Past) -> History:
+def read_history(events: Sequence[TaskEvent], past: Past) -> TaskHistory:
     """Return the history of a task."""
     is_whole = not events or events[0].type == "Received"
     # If the first events are gone, the task may have run well since the inherited failures.
@@ -128,13 +128,13 @@ def read_history(events: Sequence[Event], past: Past) -> History:
         elif streak and attempt.uptime >= streak.recovery_seconds:
             streak = None
         has_hidden_restart = False
-    return History(streak, last_step)
+    return TaskHistory(streak, last_step)
 
 
 class _Attempt(NamedTuple):
     """One life of a task, from its preparation to its end."""
 
-    events: Sequence[Event]
+    events: Sequence[TaskEvent]
     started: float | None
     ended: float | None = None
     has_failed: bool = False
@@ -147,9 +147,9 @@ class _Attempt(NamedTuple):
         return self.ended - self.started
 
 
-def _attempts(events: Sequence[Event], waits_since: float | None) -> Iterator[_Attempt]:
+def _attempts(events: Sequence[TaskEvent], waits_since: float | None) -> Iterator[_Attempt]:
     """Divide the events of a task into its attempts. A reboot of the client ends an attempt without any event."""
-    own: list[Event] = []
+    own: list[TaskEvent] = []
     started = None
     for event in events:
         time = to_seconds(event.time)
@@ -170,13 +170,15 @@ def _attempts(events: Sequence[Event], waits_since: float | None) -> Iterator[_A
         yield _Attempt(own, started, waits_since)
 
 
-def _after_failure(earlier: Streak | None, attempt: _Attempt, past: Past, *, follows_restart: bool) -> Streak:
+def _after_failure(
+    earlier: FailureStreak | None, attempt: _Attempt, past: Past, *, follows_restart: bool
+) -> FailureStreak:
     """Return the streak after a failed attempt.
 
     ``follows_restart`` says that the task was restarted before this attempt, and that Nomad has dropped that event.
     """
     cause, detail = _classify(attempt.events)
-    first = Streak(
+    first = FailureStreak(
         cause=cause,
         detail=detail,
         origin=past.origin,
@@ -198,7 +200,7 @@ def _after_failure(earlier: Streak | None, attempt: _Attempt, past: Past, *, fol
     )
 
 
-def _classify(attempt: Sequence[Event]) -> tuple[Cause, str]:
+def _classify(attempt: Sequence[TaskEvent]) -> tuple[Cause, str]:
     """Return why an attempt has failed, and its exit code or signal if that is the cause."""
     for sign in _SIGNS:
         if any(_shows(event, sign) for event in attempt):
@@ -214,11 +216,11 @@ def _classify(attempt: Sequence[Event]) -> tuple[Cause, str]:
     return Cause.UNKNOWN, ""
 
 
-def _shows(event: Event, sign: _Sign) -> bool:
+def _shows(event: TaskEvent, sign: _Sign) -> bool:
     return event.type == sign.type and (event.restart_reason or event.display_message).startswith(sign.beginning)
 
 
-def missing_dependency(events: Sequence[Event]) -> str:
+def missing_dependency(events: Sequence[TaskEvent]) -> str:
     """Return the kind of thing for which a template of a pending task waits, or an empty text."""
     # A deployment that gives up on the allocation adds an event, and the task goes on waiting.
     own_events = [event for event in events if event.type != "Alloc Unhealthy"]
@@ -228,7 +230,7 @@ def missing_dependency(events: Sequence[Event]) -> str:
     return next((kind for beginning, kind in _DEPENDENCIES.items() if text.startswith(beginning)), "")
 
 
-def was_killed(events: Sequence[Event]) -> bool:
+def was_killed(events: Sequence[TaskEvent]) -> bool:
     """Return whether Nomad has killed a task whose work was not done."""
     types = [event.type for event in events]
     if "Killing" not in types or not set(types).isdisjoint(_ORDERLY_ENDS):

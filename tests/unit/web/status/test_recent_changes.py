@@ -13,9 +13,9 @@ from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
 from nomad_exporter.agents.snapshot import Snapshot
-from nomad_exporter.events.event import DatedEvent, Event, Kind
+from nomad_exporter.events.event import DatedEvent, Event, EventKind
 from nomad_exporter.events.limits import BURST_SECONDS, MAX_EQUAL_LINES, TRUNCATED, BurstCombiner
-from nomad_exporter.events.log import ChangeLog
+from nomad_exporter.events.log import EventLog
 from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.events import JobChange, about_job
 from nomad_exporter.jobs.judge.region import RegionJobs
@@ -34,7 +34,7 @@ from tests.support.sentences import GIVEN_UP
 
 
 def polled(
-    second: float, kind: Kind, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
+    second: float, kind: EventKind, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
 ) -> DatedEvent:
     """Return the event of a poll. It has no log fields, so the episodes cannot depend on their texts."""
     return DatedEvent(NOW + second, poll_event(agent(name), kind, payload=payload))
@@ -345,7 +345,7 @@ WEST = RegionKey("default", "west")
 def changes_between(first: RegionJobs, second: RegionJobs) -> list[tuple[str, str, str]]:
     known, _ = compare_jobs({}, [first])
     _, events = compare_jobs(known, [second])
-    log = ChangeLog(lambda: NOW)
+    log = EventLog(lambda: NOW)
     log.add(events)
     log.flush()
     dated = log.recent_events()
