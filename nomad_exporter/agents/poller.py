@@ -24,6 +24,9 @@ from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF, A, AgentSource, 
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.schedule.timetable import PollOutcome
 
+PAUSE_SECONDS = 15.0
+"""If a poll fails so long after its deadline, the exporter was paused meanwhile, and the failure proves nothing."""
+
 _log = logs.get_logger(__name__)
 
 
@@ -168,6 +171,8 @@ class Poller:
             return PollOutcome.COMPLETED
         before = self._snapshot(agent)
         reading = poll(source, wire, self.clock, self.seconds, lateness)
+        if isinstance(reading.outcome, Failure) and reading.seconds > self.seconds + PAUSE_SECONDS:
+            reading = poll(source, wire, self.clock, self.seconds, lateness)
         log_poll(agent, reading)
         reading = with_node_name(reading, self._snapshot(agent).node_name, wire.get, self.clock, self.seconds)
         reading = self._with_token(agent, wire, reading)

@@ -18,7 +18,7 @@ from nomad_exporter.agents.judge.quorum.messages import describe_voters
 from nomad_exporter.agents.judge.quorum.server import NO_CONFIGURATION, find_problem, quorum_verdict
 from nomad_exporter.agents.judge.quorum.state import QuorumState, VoterHealth
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
-from nomad_exporter.agents.judge.server_health import is_healthy, is_lost
+from nomad_exporter.agents.judge.server_health import are_polls_overdue, is_healthy, is_lost
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -40,6 +40,9 @@ LIST_THE_SERVERS = Remedy(
     "differ in that port, list them under agents in --config.file."
 )
 """The remedy if discovery has found the servers, but not their HTTP APIs."""
+
+AWAIT_POLLS = Remedy("Wait for the next polls. If this lasts, check that the exporter gets enough CPU time.")
+"""The remedy if the polls of all servers are overdue."""
 
 
 class ClusterStatus(StrEnum):
@@ -93,6 +96,8 @@ class ClusterState:
     """Whether any agent has neither a reported nor a configured role."""
     has_leader: bool = False
     """Whether a server has recently reached its leader."""
+    are_polls_overdue: bool = False
+    """Whether ``has_leader`` is false only because the exporter has not polled the servers recently."""
     is_out_of_reach: bool = False
     """Whether gossip calls a server alive, but no server has ever answered at the address that discovery guessed."""
     quorums: tuple[QuorumState, ...] = ()
@@ -148,6 +153,8 @@ class ClusterState:
             return ClusterStatus.UNKNOWN if self.has_unknown_roles else None
         if len(self.quorums) > 1:
             return ClusterStatus.CONFLICTING
+        if self.are_polls_overdue:
+            return ClusterStatus.UNKNOWN
         if self.quorum:
             return _status_of_group(self.quorum, self.has_leader)
         if self.has_leader or self.is_out_of_reach:
@@ -278,6 +285,7 @@ def _build_state(
         clients=_count_by_state(clients),
         has_unknown_roles=has_unknown_roles,
         has_leader=any(is_healthy(snapshot, now, thresholds) for snapshot in snapshots),
+        are_polls_overdue=are_polls_overdue(snapshots, now, thresholds),
         is_out_of_reach=_is_out_of_reach(snapshots),
         quorums=quorums,
         agents=tuple(snapshot.agent.name for snapshot in snapshots),
@@ -328,6 +336,9 @@ def cluster_verdict(cluster: ClusterState) -> Verdict:
     if len(cluster.quorums) > 1:
         message = f"The servers do not belong to one cluster: {format_list(cluster.agents)}."
         return quorum_verdict(VerdictReason.CONFLICTING_VIEWS, message)
+    if cluster.are_polls_overdue:
+        message = "The exporter has not polled the servers recently."
+        return quorum_verdict(VerdictReason.UNKNOWN, message, AWAIT_POLLS)
     if cluster.quorum is None:
         return _verdict_without_voters(cluster)
     effect = "losing one more would lose quorum"

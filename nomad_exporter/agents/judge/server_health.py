@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from nomad_exporter.agents.judge.thresholds import Thresholds
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.base.clock import Instant
@@ -21,6 +23,16 @@ def is_healthy(snapshot: Snapshot, now: Instant, thresholds: Thresholds) -> bool
         and snapshot[HEALTH].age(now) <= thresholds.max_evidence_age
         and not _is_unresponsive_since_health(snapshot)
     )
+
+
+def are_polls_overdue(servers: Iterable[Snapshot], now: Instant, thresholds: Thresholds) -> bool:
+    """Return whether a server reached its leader in its newest poll, and no server has answered recently.
+
+    The exporter has then not asked, as after a pause of its process. That says nothing about the leader.
+    """
+    responding = [server for server in servers if not is_unresponsive(server)]
+    has_recent_answer = any(server[HEALTH].age(now) <= thresholds.max_evidence_age for server in responding)
+    return not has_recent_answer and any(server.reaches_leader for server in responding)
 
 
 def is_unresponsive(snapshot: Snapshot) -> bool:

@@ -413,3 +413,13 @@ def test_client_that_is_down_does_not_keep_an_excess() -> None:
     harness.poller.poll(AGENT, SELF)
 
     assert harness.snapshot.token_excess is None
+
+
+@pytest.mark.parametrize(("takes", "requests"), [(SECONDS, 1), (35.0, 2)])
+def test_poll_that_a_pause_of_the_exporter_has_failed_is_repeated(takes: float, requests: int) -> None:
+    harness = Harness({SELF.path: TIMED_OUT}, takes=takes)
+
+    harness.poller.poll(AGENT, SELF)
+
+    assert len(harness.wire.requests) == requests
+    assert harness.snapshot[SELF].failures == 1

@@ -347,3 +347,22 @@ def test_servers_that_share_one_name_are_named() -> None:
     assert "s1, s2, s3 share the name server.global" in cluster_verdict(state(same)).message
     assert cluster_verdict(state(same)).remedy == NAME_EACH_SERVER
     assert "share" not in cluster_verdict(state(different)).message
+
+
+@pytest.mark.parametrize(
+    ("changed", "status"),
+    [
+        pytest.param({}, ClusterStatus.UNKNOWN, id="all were healthy"),
+        pytest.param({"s3": dead}, ClusterStatus.UNKNOWN, id="one was dead"),
+        pytest.param(dict.fromkeys(["s1", "s2", "s3"], leaderless), ClusterStatus.NO_LEADER, id="none had a leader"),
+    ],
+)
+def test_pause_of_the_exporter_is_no_lost_leader(changed, status) -> None:
+    fleet = cluster(3)
+    fleet |= {name: change(fleet[name]) for name, change in changed.items()}
+
+    after_pause = state(fleet, at=AT + 35)
+
+    assert after_pause.status is status
+    assert not cluster_verdict(after_pause).ok
+    assert (cluster_verdict(after_pause).reason is VerdictReason.NO_LEADER) == (status is ClusterStatus.NO_LEADER)
