@@ -140,7 +140,9 @@ def _leader_changes(agent: Agent, old: LastLeader, new: LastLeader) -> Iterator[
     elif new.is_lost and not old.is_lost:
         yield poll_event(agent, AgentChange.LEADER_LOST, {"leader": new.address})
     elif old.is_lost and not new.is_lost:
-        yield poll_event(agent, AgentChange.LEADER_BACK, {"leader": new.address}, (Transition.LEADER_LOSSES, ()))
+        # A server that is slow to find its leader after a restart has seen no election.
+        transition = None if old.is_from_before_restart else (Transition.LEADER_LOSSES, ())
+        yield poll_event(agent, AgentChange.LEADER_BACK, {"leader": new.address}, transition)
 
 
 def _raft_changes(agent: Agent, old: AgentSelf, new: AgentSelf) -> Iterator[Event]:

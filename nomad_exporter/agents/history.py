@@ -42,6 +42,8 @@ class LastLeader:
     address: str = ""
     is_lost: bool = False
     """Whether the server has reported since then that it has no leader."""
+    is_from_before_restart: bool = False
+    """Whether the server has restarted, and has not reported a leader since."""
 
     def after(self, reported: str | None, has_restarted: bool) -> LastLeader:
         """Return the state after the next answer.
@@ -55,7 +57,7 @@ class LastLeader:
             return LastLeader(reported)
         if has_restarted:
             # A server that has just started does not know its leader yet. That is not a loss of the leader.
-            return self
+            return replace(self, is_from_before_restart=not self.is_lost)
         return replace(self, is_lost=bool(self.address))
 
 

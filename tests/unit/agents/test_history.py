@@ -140,7 +140,7 @@ def test_no_leader_is_lost_if_none_was_known() -> None:
 
 
 def test_restarted_server_has_not_lost_its_leader() -> None:
-    assert LastLeader("a").after("", has_restarted=True) == LastLeader("a")
+    assert not LastLeader("a").after("", has_restarted=True).is_lost
 
 
 def test_leader_lost_before_restart_stays_lost() -> None:

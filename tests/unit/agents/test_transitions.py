@@ -267,6 +267,13 @@ def test_each_change_of_leader_is_one_event(answers: list[AgentSelf], expected: 
     assert events(SELF, *answers) == expected
 
 
+@pytest.mark.parametrize(("first_without", "losses"), [(RESTARTED, 0), (RUNNING_WITHOUT_LEADER, 1)])
+def test_search_for_the_leader_after_a_restart_is_not_counted_as_a_loss(first_without: AgentSelf, losses: int) -> None:
+    (back,) = last_changes(*(reading(SELF, answer) for answer in (RUNNING, first_without, NO_LEADER, A)))
+
+    assert (back.transition is not None) == losses
+
+
 def test_leader_change_has_both_leaders_despite_a_loss() -> None:
     (change,) = last_changes(*(reading(SELF, answer) for answer in (A, NO_LEADER, B)))
     fields = {"from": "10.0.0.1:4647", "to": "10.0.0.2:4647"}
