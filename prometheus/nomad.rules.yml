@@ -208,6 +208,18 @@ groups:
           and on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_not_live:best
           or on (job, nomad_cluster, nomad_region, agent, member, role, exporter) 0 * nomad:agent_not_live:best + time()
 
+      # Agents that stop responding again and again, although they may respond at the moment. If several exporters
+      # monitor an agent, all of them must report that, because the network of one exporter may be unstable.
+      - record: nomad:agent_silent:recurring
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            nomad_problem_start_timestamp_seconds{cause="recurring"}
+          )
+          unless on (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_info:view and on (job, instance) nomad_exporter_build_info
+            unless on (job, instance, nomad_cluster, agent) nomad_problem_start_timestamp_seconds{cause="recurring"}
+          )
+
   # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a client, so they are cheap.
   - name: nomad-quorum
     interval: 15s
@@ -861,6 +873,7 @@ groups:
             or nomad:agent_gone:timestamp offset 2m
             or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
           )
+          or nomad:agent_silent:recurring unless on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
           or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
             ALERTS{alertname="NomadAgentNotLive", alertstate="firing", nomad_fault="servers"}
           )
@@ -873,7 +886,7 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind="agent_silent"}`
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
             {{ if eq $labels.nomad_fault "servers" }}Server {{ end }}{{ . | first | label "summary" }}
             {{- else -}}
@@ -1113,19 +1126,22 @@ groups:
             Restart the exporters, not Nomad. First look: `journalctl -u nomad-exporter -e` on an exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 
-      # The polls of a few agents can stall while those of the other agents go on.
+      # The polls of a few agents can stall while those of the other agents go on. So can the search for problems, without
+      # which no alert about a job, a node or a single agent fires.
       - alert: NomadExporterStalled
         expr: |
           nomad:exporter_agents_stalled:count
+          or 0 * group by (job, instance) (nomad_problem_start_timestamp_seconds{kind="problems_unknown"})
         for: 2m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
-            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer polls {{ $value }} of its agents.
+            The exporter {{ $labels.instance }} of the scrape job {{ $labels.job }} no longer
+            {{ if gt $value 0.0 }}polls {{ $value }} of its agents{{ else }}finds problems{{ end }}.
           description: >-
-            What the exporter says about these agents is out of date. Restart the exporter, not Nomad.
+            Some of what the exporter says is out of date. Restart the exporter, not Nomad.
             First look: `journalctl -u nomad-exporter -e` on its machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterStalled'
 

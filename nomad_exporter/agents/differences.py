@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
-from nomad_exporter.agents.events import MEMBER_KINDS, AgentChange, ChangedMember, FailedSource, NewLeader, poll_event
+from nomad_exporter.agents.events import MEMBER_KINDS, AgentChange, ChangedMember, NewLeader, poll_event
 from nomad_exporter.agents.history import Gossip, LastLeader, Transition
 from nomad_exporter.agents.identity import Identity
 from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.events.event import Event
 from nomad_exporter.nomad.agent import Agent
-from nomad_exporter.nomad.failures import failure_remedy
+from nomad_exporter.nomad.failures import Failure, failure_remedy
 from nomad_exporter.nomad.models import RAFT_STATES, AgentSelf, Check, Role
 from nomad_exporter.nomad.sources import HEALTH, MEMBERS, SELF
+
+
+class _FailedSource(NamedTuple):
+    """The name of a source, and why its poll has failed."""
+
+    source: str
+    failure: Failure
 
 
 def find_changes(before: Snapshot, after: Snapshot, restart_proofs: tuple[str, ...]) -> Iterator[Event]:
@@ -68,23 +76,23 @@ def _poll_changes(agent: Agent, before: Snapshot, after: Snapshot) -> Iterator[E
             yield poll_event(agent, AgentChange.POLL_RECOVERED, fields)
 
 
-def _failures_by_reason(snapshot: Snapshot) -> dict[str, FailedSource]:
+def _failures_by_reason(snapshot: Snapshot) -> dict[str, _FailedSource]:
     """Return one failed source for each reason of failure."""
     # A dead agent fails three sources within seconds, and that is worth only one log line.
     return {
-        str(state.failure.reason): FailedSource(state.source.name, state.failure)
+        str(state.failure.reason): _FailedSource(state.source.name, state.failure)
         for state in snapshot.source_states
         if state.failure
     }
 
 
-def _poll_failed(agent: Agent, failed: FailedSource) -> Event:
+def _poll_failed(agent: Agent, failed: _FailedSource) -> Event:
     failure = failed.failure
     fields = {"source": failed.source, "reason": str(failure.reason), "detail": failure.detail}
     if failure.file:
         fields["file"] = failure.file
     fields["remedy"] = failure_remedy(failure)
-    return poll_event(agent, AgentChange.POLL_FAILED, fields, payload=failed)
+    return poll_event(agent, AgentChange.POLL_FAILED, fields)
 
 
 def _health_changes(agent: Agent, before: Snapshot, after: Snapshot) -> Iterator[Event]:

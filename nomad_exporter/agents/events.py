@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from nomad_exporter.agents.history import TransitionKey
 from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import Agent, AgentKey
-from nomad_exporter.nomad.failures import Failure
 
 _AGENTS = Category("agent")
 
@@ -17,20 +16,20 @@ _AGENTS = Category("agent")
 class AgentChange:
     """The kinds of events between two snapshots of an agent."""
 
-    POLL_FAILED = EventKind("poll_failed", "poll failed", logging.WARNING)
-    POLL_RECOVERED = EventKind("poll_recovered", "poll recovered")
+    POLL_FAILED = EventKind("poll_failed", "poll failed", logging.WARNING, is_listed=False)
+    POLL_RECOVERED = EventKind("poll_recovered", "poll recovered", is_listed=False)
     AGENT_UP = EventKind("agent_up", "agent is up", phrase="first answered")
-    AGENT_RECOVERED = EventKind("agent_recovered", "agent recovered", phrase="recovered")
-    HEALTHY = EventKind("healthy", "agent healthy", phrase="healthy")
-    UNHEALTHY = EventKind("unhealthy", "agent unhealthy", logging.WARNING, phrase="unhealthy")
+    AGENT_RECOVERED = EventKind("agent_recovered", "agent recovered", is_listed=False)
+    HEALTHY = EventKind("healthy", "agent healthy", is_listed=False)
+    UNHEALTHY = EventKind("unhealthy", "agent unhealthy", logging.WARNING, is_listed=False)
     RESTARTED = EventKind("restarted", "agent restarted", phrase="restarted")
     VERSION_CHANGED = EventKind("version_changed", "version changed")
-    LEADER_FOUND = EventKind("leader_found", "leader found")
+    LEADER_FOUND = EventKind("leader_found", "leader found", is_listed=False)
     LEADER_CHANGED = EventKind("leader_changed", "leader changed")
-    LEADER_LOST = EventKind("leader_lost", "leader lost")
-    LEADER_BACK = EventKind("leader_back", "leader recovered")
-    RAFT_STATE = EventKind("raft_state", "raft state changed")
-    TERM = EventKind("term", "raft term increased")
+    LEADER_LOST = EventKind("leader_lost", "leader lost", is_listed=False)
+    LEADER_BACK = EventKind("leader_back", "leader recovered", is_listed=False)
+    RAFT_STATE = EventKind("raft_state", "raft state changed", is_listed=False)
+    TERM = EventKind("term", "raft term increased", is_listed=False)
     SEVERAL_AGENTS = EventKind("several_agents", "several agents answer at this address", logging.WARNING)
     ONE_AGENT = EventKind("one_agent", "one agent answers at this address")
     MEMBER_ALIVE = EventKind("member_alive", "member alive")
@@ -48,14 +47,6 @@ MEMBER_KINDS: Mapping[str, EventKind] = {
     "failed": AgentChange.MEMBER_FAILED,
 }
 """The kind of event with which a member enters each status in gossip."""
-
-
-@dataclass(frozen=True, slots=True)
-class FailedSource:
-    """The payload of ``POLL_FAILED``: the name of the source, and why its poll failed."""
-
-    source: str
-    failure: Failure
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +77,7 @@ def poll_event(
     kind: EventKind,
     fields: Mapping[str, str] | None = None,
     transition: TransitionKey | None = None,
-    payload: FailedSource | NewLeader | ChangedMember | None = None,
+    payload: NewLeader | ChangedMember | None = None,
 ) -> Event:
     """Return an event that a poll of ``agent`` has shown."""
     return Event(kind, about_agent(agent.key), fields or {}, payload=payload, transition=transition)

@@ -45,7 +45,7 @@ from nomad_exporter.nomad.client.network import Network
 from nomad_exporter.nomad.client.transport import Transport
 from nomad_exporter.nomad.sources import SELF, AgentSource, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
-from nomad_exporter.problems.sightings import Sightings
+from nomad_exporter.problems.recorder import Recorder
 from nomad_exporter.regions.listing import Listing
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
@@ -63,7 +63,7 @@ READY_SECONDS = 1.0
 """The time between two attempts to report to systemd that a start or a reload has ended."""
 
 SYSTEMD_CHORE = "message to systemd"
-_VERDICTS_CHORE = "check of verdicts"
+_VERDICTS_CHORE = "check of verdicts and problems"
 
 LoadConfig = Callable[[], Config]
 """Loads the configuration again. Raises ConfigError or DocumentError."""
@@ -113,7 +113,7 @@ class Exporter:
         self._regions = RegionStore(render_listing)
         self._event_log = EventLog(self._clock)
         self._watch = Watch(self._event_log, lambda: self.site, self._clock, self._hasten_verdicts)
-        self._sightings = Sightings()
+        self._recorder = Recorder(lambda: self.site, self._clock, self._watch.log_changes)
 
         self._tokens = Tokens(self._clock)
         self._workers = runtime.workers("poll")
@@ -163,8 +163,9 @@ class Exporter:
     def start(self) -> None:
         """Start polling."""
         self._agents.record_activity(self._clock())
-        self.add_chore(_VERDICTS_CHORE, CHECK_SECONDS, self._watch.check)
+        self.add_chore(_VERDICTS_CHORE, CHECK_SECONDS, self._check)
         self._schedule.start()
+        self._watch.request_check()
         self._schedule.hasten_chore(SYSTEMD_CHORE, READY_SECONDS)
 
     def stop(self) -> bool:
@@ -252,6 +253,7 @@ class Exporter:
             with self._polls_lock:
                 self._schedule.replace(self._scheduled_polls())
             self.site = self._build_site(config)
+        self._watch.request_check()
 
     def _update_discoveries(self, config: Config) -> None:
         """Take over the newest results of discovery, without the agents that ``config`` lists, and log what is new."""
@@ -336,12 +338,16 @@ class Exporter:
             recent_events=self._event_log.recent_events,
             fleet_state=self._watch.fleet_state,
             discoveries=self._discoveries,
-            sightings=self._sightings,
+            record_of=self._recorder.record,
             pacer=self._pacer if config.has_large_fleet else None,
             own_agent=config.own_agent,
             ui_urls=config.ui_urls,
             are_jobs_switched_off=config.jobs.is_switched_off,
         )
+
+    def _check(self) -> None:
+        self._watch.check()
+        self._recorder.step()
 
     def _hasten_verdicts(self) -> None:
         self._schedule.hasten_chore(_VERDICTS_CHORE, BURST_SECONDS)
@@ -350,6 +356,7 @@ class Exporter:
         self._schedule.hasten(poll_name(agent, source), seconds, ends_backoff)
 
     def _follow_listing(self, listing: Listing[Any, Any]) -> None:
+        self._watch.request_check()
         if listing.subject.source is NODES and self._fleet_config.has_large_fleet:
             self._pacer.follow_nodes(listing.region, listing.answer.listed)
 

@@ -22,6 +22,8 @@ class EventKind:
     level: int = logging.INFO
     phrase: str = ""
     """The words that follow a name on the status page, as in "s1 restarted". If empty, ``message`` is shown."""
+    is_listed: bool = True
+    """Whether the event gets a row in "Recent changes". It needs none if a problem or another event says the same."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +64,7 @@ class Event:
     summary: str = ""
     """The details in words, for the status page. If empty, the status page lists ``fields``."""
     payload: object = None
-    """The typed value by which the status page relates this event to others. All texts are only for display."""
+    """The typed value from which the status page words the event, if the texts are not enough."""
     transition: tuple[str, tuple[str, ...]] | None = None
     """The change counter that the event increments, with its label values. None if the event is only logged."""
     combined: tuple[Entity, ...] = ()

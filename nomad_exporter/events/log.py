@@ -58,7 +58,7 @@ class EventLog:
         self._release(due_by=math.inf)
 
     def recent_events(self) -> list[DatedEvent]:
-        """Return the newest logged events, the oldest first."""
+        """Return the newest logged events that are listed, the oldest first."""
         with self._lock:
             events = [*self._rare, *self._frequent]
         return sorted(events, key=lambda dated: dated.at.monotonic)
@@ -73,6 +73,8 @@ class EventLog:
 
     def _remember(self, now: Instant, events: Iterable[Event]) -> None:
         for event in events:
+            if not event.kind.is_listed:
+                continue
             recent = self._frequent if event.about.category.is_frequent else self._rare
             recent.append(DatedEvent(now, event))
 

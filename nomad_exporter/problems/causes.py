@@ -16,6 +16,7 @@ from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.of_scheduler import last_backlog
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Fault, Severity
 from nomad_exporter.situation.situation import Situation
 
 NOTICE_SECONDS = 120.0
@@ -192,18 +193,13 @@ def _only_lacks_allocations(judged: JudgedJob) -> bool:
 
 
 _BROKEN_JOBS = frozenset(
-    {
-        Kind.JOB_DOWN,
-        Kind.JOB_STARTING,
-        Kind.JOB_DEGRADED,
-        Kind.DEPLOYMENT_FAILING,
-        Kind.DEPLOYMENT_STUCK,
-        Kind.JOB_UNPLACEABLE,
-        Kind.BATCH_JOB_FAILED,
-        Kind.PERIODIC_JOB_FAILED,
-        Kind.JOB_FAULTY,
-    }
+    kind
+    for kind in Kind
+    if kind.value.fault is Fault.JOB
+    and kind.value.severity is not Severity.NOTICE
+    and kind not in (Kind.CRITICAL_JOB_STOPPED, Kind.PERIODIC_JOB_OVERDUE)
 )
+"""The kinds in which the allocations of a job can show a fault outside the job."""
 
 _WITH_REMEDY_OF_CAUSE = (_unseen_server, _failed_discovery)
 """The rules whose effects only say what cannot be seen. Advice of their own would lead away from the mistake."""

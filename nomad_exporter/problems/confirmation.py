@@ -6,38 +6,19 @@ so its problem is confirmed only if it lasts longer than a reboot.
 
 from __future__ import annotations
 
-import math
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.faults import Fault, fault_of
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
-
-REBOOT = 210.0
-"""The seconds for which an agent may be silent: three minutes for a reboot, and the time for the next poll."""
+from nomad_exporter.problems.traits import Fault, Severity
 
 TOGETHER = 60.0
 """Problems with the same fault that begin within so many seconds are one incident, such as the loss of a rack."""
-
-_PATIENCE: Mapping[Kind, float] = {
-    Kind.QUORUM_LOST: 45.0,
-    Kind.CRITICAL_JOB_STOPPED: 55.0,
-    Kind.AGENT_NOT_READY: 105.0,
-    Kind.NO_LEADER: 105.0,
-    Kind.LEADER_HANGS: 105.0,
-    Kind.SERVERS_CONFLICT: 105.0,
-    Kind.AGENT_SILENT: REBOOT,
-    Kind.CLIENT_SILENT: REBOOT,
-    Kind.DRIVER_UNHEALTHY: REBOOT,
-    Kind.POLL_FAILING: 300.0,
-}
-"""The seconds for which normal work can look like a problem of a kind, unless the problem has its own evidence."""
-
-_DEFAULT_PATIENCE = 600.0
 
 _SHARED_FAULTS = frozenset({Fault.CLIENTS, Fault.DRIVERS, Fault.CAPACITY})
 
@@ -47,16 +28,27 @@ _Incident = tuple[RegionKey, Fault]
 def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
     """Return the problems in the same order, each with ``is_confirmed`` decided at the Unix time ``now``.
 
-    A cause and its effects are confirmed together, because they would otherwise be two notifications.
+    A cause and its effects are confirmed together, because they would otherwise be two notifications. The problem of a
+    muted job confirms no other problem.
     """
     confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
+    audible = [problem for problem in problems if not problem.about.is_muted]
     # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
-    confirmed |= {each.cause.key for each in problems if each.cause and each.about.job and each.key in confirmed}
-    confirmed |= _begun_together(problems, confirmed)
+    confirmed |= {each.cause.key for each in audible if each.cause and each.about.job and each.key in confirmed}
+    confirmed |= _begun_together(audible, confirmed)
     return [
-        replace(problem, is_confirmed=any(each.key in confirmed for each in problem.with_causes()))
+        _decided(problem, is_confirmed=any(each.key in confirmed for each in problem.with_causes()))
         for problem in problems
     ]
+
+
+def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:
+    if is_confirmed and problem.severity is Severity.NOTICE:
+        # Somebody is notified, so the status page must not be ok.
+        return replace(problem, is_confirmed=True, own_severity=Severity.WARNING)
+    if problem.is_confirmed is is_confirmed:
+        return problem
+    return replace(problem, is_confirmed=is_confirmed)
 
 
 def _has_outlasted_patience(problem: Problem, now: float) -> bool:
@@ -64,9 +56,11 @@ def _has_outlasted_patience(problem: Problem, now: float) -> bool:
         return problem.is_confirmed
     if problem.kind is Kind.CLIENT_SILENT and problem.cause:
         return False  # Only its node shows whether a replacement can be expected.
-    default = math.inf if problem.severity is Severity.NOTICE else _DEFAULT_PATIENCE
+    wait = problem.kind.value.wait
+    if wait is None or problem.since is None:
+        raise ValueError(f"the finder of {problem.kind.label} must decide whether its problem is confirmed")
     seen_until = now if problem.last_seen is None else problem.last_seen
-    return problem.since is not None and seen_until - problem.since.time >= _PATIENCE.get(problem.kind, default)
+    return seen_until - problem.since.time >= wait
 
 
 def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> set[ProblemKey]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from nomad_exporter.problems.causes import connect_causes
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.of_agents import problems_of_agents
 from nomad_exporter.problems.of_checks import problems_of_checks
 from nomad_exporter.problems.of_clusters import problems_of_clusters
@@ -16,6 +16,7 @@ from nomad_exporter.problems.of_jobs import problems_of_jobs
 from nomad_exporter.problems.of_nodes import problems_of_nodes
 from nomad_exporter.problems.of_scheduler import problems_of_scheduler
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.situation.situation import Situation
 
 _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
@@ -31,13 +32,17 @@ _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
 )
 
 _SEVERITY_RANKS = {severity: rank for rank, severity in enumerate(Severity)}
-_KIND_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 
 
 def find_problems(situation: Situation) -> list[Problem]:
     """Return all problems, the worst first. Problems of one severity and kind keep the order of their finder."""
     problems = [problem for finder in _FINDERS for problem in finder(situation)]
-    return sorted(connect_causes(_without_repeats(problems), situation), key=_rank)
+    return worst_first(connect_causes(_without_repeats(problems), situation))
+
+
+def worst_first(problems: Iterable[Problem]) -> list[Problem]:
+    """Return the problems by severity, and then by kind. Equal problems keep their order."""
+    return sorted(problems, key=_rank)
 
 
 def _without_repeats(problems: Sequence[Problem]) -> list[Problem]:
@@ -51,4 +56,4 @@ def _without_repeats(problems: Sequence[Problem]) -> list[Problem]:
 
 
 def _rank(problem: Problem) -> tuple[int, int]:
-    return _SEVERITY_RANKS[problem.severity], _KIND_RANKS[problem.kind]
+    return _SEVERITY_RANKS[problem.severity], problem.kind.rank

@@ -6,18 +6,23 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list, printable, truncate
 from nomad_exporter.jobs.read.troubles import Cause
-from nomad_exporter.problems.confirmation import confirm
-from nomad_exporter.problems.faults import Fault, fault_of
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import MAX_NAME_LENGTH, Problem, ProblemKey
-from nomad_exporter.problems.sightings import Sightings
+from nomad_exporter.problems.recurrence import AGAIN, tell_returns
+from nomad_exporter.problems.traits import Fault, Severity
 from nomad_exporter.reports.remedy import Remedy
 
 MAX_JOBS = 20
 """The maximum number of affected jobs that a summary names. Further jobs are only counted."""
+
+MAX_RETURNS = 10
+"""The highest number of returns that a summary states. Each other summary is a new series."""
+
+RECURRING = "recurring"
+"""The cause of a recurring silence. Without it, a rule would take an agent that responds at the moment for repaired."""
 
 
 class Finding(NamedTuple):
@@ -27,22 +32,18 @@ class Finding(NamedTuple):
     """Neither its ``since`` nor its ``is_confirmed`` is None."""
 
     fault: Fault
-    is_urgent: bool
-    """Whether somebody must act now. For a job, that requires ``--verdict.critical-jobs`` to select the job."""
-
     summary: str
     """Sentences that name the subject, the cause and the effects. They have no age, so they rarely change."""
 
     remedy: Remedy | None
 
 
-def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant) -> list[Finding]:
-    """Return the findings among all current ``problems``, in the same order."""
+def to_findings(problems: Sequence[Problem]) -> list[Finding]:
+    """Return the findings among all ``problems`` of a record, in the same order."""
     audible = [problem for problem in problems if not problem.about.is_muted]
-    decided = confirm(sightings.date(audible, now), now.wall)
 
     affected_jobs: dict[ProblemKey, list[Problem]] = defaultdict(list)
-    for problem in decided:
+    for problem in audible:
         if problem.cause and problem.about.job:
             affected_jobs[problem.cause.key].append(problem)
 
@@ -50,11 +51,10 @@ def to_findings(problems: Sequence[Problem], sightings: Sightings, now: Instant)
         Finding(
             problem,
             fault=fault_of(problem),
-            is_urgent=_is_urgent(problem),
             summary=_summarize(problem, affected_jobs.get(problem.key, ())),
-            remedy=_remedy(problem),
+            remedy=remedy_of(problem),
         )
-        for problem in decided
+        for problem in audible
         if problem.is_confirmed or not _is_routine(problem)
     ]
 
@@ -64,13 +64,16 @@ def _is_routine(problem: Problem) -> bool:
     return problem.severity is Severity.NOTICE or problem.kind is Kind.JOB_UNREAD
 
 
-def _is_urgent(problem: Problem) -> bool:
-    if problem.about.job is None:
-        return problem.severity is Severity.CRITICAL
-    return problem.about.job.is_critical and problem.kind not in (Kind.DEPLOYMENT_WAITS, Kind.JOB_UNREAD)
+def cause_label(problem: Problem) -> str:
+    """Return the label ``cause``: why a job is broken, or the reason of a verdict or a poll. It can be empty."""
+    if problem.about.job:
+        return problem.about.job.verdict.cause or ""
+    if problem.returns and problem.kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):
+        return RECURRING
+    return problem.reason or ""
 
 
-def _remedy(problem: Problem) -> Remedy | None:
+def remedy_of(problem: Problem) -> Remedy | None:
     """Return the remedy of a problem, or that of its cause if a job cannot tell by itself what is wrong."""
     judged = problem.about.job
     if problem.cause and judged and judged.verdict.cause is Cause.UNKNOWN:
@@ -79,8 +82,12 @@ def _remedy(problem: Problem) -> Remedy | None:
 
 
 def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
-    title = _title(problem)
+    title = title_of(problem)
     sentences = [f"{title}: {problem.details}" if problem.details else f"{title}."]
+    if problem.returns >= MAX_RETURNS:
+        sentences.append(f"The fault has come back at least {MAX_RETURNS} times.")
+    elif problem.returns:
+        sentences.append(f"The fault has {tell_returns(problem.returns)}.")
     down = [_name(job) for job in jobs if job.kind is Kind.JOB_DOWN]
     if down:
         sentences.append(f"Jobs that are down because of this: {format_list(down, limit=MAX_JOBS)}.")
@@ -90,14 +97,16 @@ def _summarize(problem: Problem, jobs: Sequence[Problem]) -> str:
     if problem.cause and problem.about.job:
         driver = problem.cause.about.driver
         which = f" ({driver})" if driver else ""
-        sentences.append(f"The cause: {_title(problem.cause, is_first=False)}{which}.")
+        sentences.append(f"The cause: {title_of(problem.cause, is_first=False)}{which}.")
     return printable(" ".join(sentences))
 
 
-def _title(problem: Problem, *, is_first: bool = True) -> str:
+def title_of(problem: Problem, *, is_first: bool = True) -> str:
+    """Return the title of a problem. ``is_first`` says that it begins a sentence, and so must name the region."""
     place = problem.region.place
     template = problem.kind.value.template(is_plural=False, is_first=is_first)
-    return template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
+    title = template.format(names=_name(problem), regions=place, place=f" in {place}" if is_first else "")
+    return title + AGAIN if problem.returns else title
 
 
 def _name(problem: Problem) -> str:

@@ -1,140 +1,243 @@
-"""The kinds of problems, a closed list, with the usual severity and the title of each kind."""
+"""The kinds of problems, a closed list. A kind needs its row here and a finder, and then reaches every output."""
 
 from __future__ import annotations
 
-from enum import Enum, StrEnum, auto
-from typing import NamedTuple
+from enum import Enum
 
+from nomad_exporter.problems.traits import ANY_NUMBER, BY_EVIDENCE, NEVER, Area, Fault, KindRow, Severity, Topic
 
-class Severity(StrEnum):
-    """How bad a problem is, the worst first."""
+REBOOT = 210.0
+"""The seconds for which an agent may be silent: three minutes for a reboot, and the time for the next poll."""
 
-    CRITICAL = auto()
-    WARNING = auto()
-    UNKNOWN = auto()
-    """Something that should be known is not."""
-
-    NOTICE = auto()
-    """Nothing is impaired, but somebody may have to act."""
-
-
-class KindRow(NamedTuple):
-    """The usual severity of a kind, and its titles.
-
-    A title is a clause. ``{names}`` and ``{count}`` stand for whom the problems are about, and ``{regions}`` for their
-    regions. ``{place}`` becomes `` in REGIONS`` if the reader could think of another region, and is empty otherwise.
-    """
-
-    severity: Severity
-    of_one: str
-    of_several: str = ""
-    """Empty if ``of_one`` also fits several problems."""
-
-    def template(self, *, is_plural: bool, is_first: bool) -> str:
-        """Return a title with its placeholders. ``is_first`` says that the title begins a sentence."""
-        template = self.of_several if is_plural and self.of_several else self.of_one
-        # The capital is set before a name is filled in, because a name must keep its case.
-        return template[0].upper() + template[1:] if is_first else template
-
-
-_CRITICAL, _WARNING, _UNKNOWN, _NOTICE = Severity
+_SERVERS = (Area.SERVERS,)
+_CLIENTS = (Area.CLIENTS,)
+_MACHINES = (Area.SERVERS, Area.CLIENTS)
+_JOBS = (Area.JOBS,)
+_ALL = tuple(Area)
+_NONE = ()
 
 
 class Kind(Enum):
-    """What is wrong. Among problems of the same severity, this is the order of the list."""
+    """What is wrong. Among problems of the same severity or the same topic, the worse kind comes first."""
 
-    SERVERS_CONFLICT = KindRow(_CRITICAL, "servers of {regions} contradict each other")
-    QUORUM_LOST = KindRow(_CRITICAL, "cluster {regions} has no quorum", "clusters {regions} have no quorum")
-    LEADER_HANGS = KindRow(_CRITICAL, "the leader of {regions} hangs", "the leaders of {regions} hang")
-    # If no poll succeeds, the servers may well have a leader that the exporter cannot see.
-    NO_LEADER = KindRow(_CRITICAL, "cluster {regions} has no known leader", "clusters {regions} have no known leader")
-    NO_TOLERANCE = KindRow(
-        _WARNING, "cluster {regions} cannot lose another server", "clusters {regions} cannot lose another server"
+    # fmt: off
+    SERVERS_CONFLICT = KindRow(
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=105, normal_starts=ANY_NUMBER,
+        of_one="servers of {regions} contradict each other", of_several="",
     )
-    CLUSTER_DEGRADED = KindRow(_WARNING, "cluster {regions} is degraded", "clusters {regions} are degraded")
+    QUORUM_LOST = KindRow(
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=45, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} has no quorum", of_several="clusters {regions} have no quorum",
+    )
+    LEADER_HANGS = KindRow(
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=105, normal_starts=ANY_NUMBER,
+        of_one="the leader of {regions} hangs", of_several="the leaders of {regions} hang",
+    )
+    # If no poll succeeds, the servers may well have a leader that the exporter cannot see.
+    NO_LEADER = KindRow(
+        Severity.CRITICAL, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=105, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} has no known leader", of_several="clusters {regions} have no known leader",
+    )
+    NO_TOLERANCE = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=600, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} cannot lose another server",
+        of_several="clusters {regions} cannot lose another server",
+    )
+    CLUSTER_DEGRADED = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.CLUSTER, wait=600, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} is degraded", of_several="clusters {regions} are degraded",
+    )
     CLUSTER_UNKNOWN = KindRow(
-        _UNKNOWN,
-        "it is unknown whether cluster {regions} can lose a server",
-        "it is unknown whether clusters {regions} can lose a server",
+        Severity.UNKNOWN, Fault.MONITORING, _SERVERS, Topic.CLUSTER, wait=600, normal_starts=ANY_NUMBER,
+        of_one="it is unknown whether cluster {regions} can lose a server",
+        of_several="it is unknown whether clusters {regions} can lose a server",
     )
     # A case of ``CLUSTER_UNKNOWN`` with a title of its own.
     SERVERS_LEFT_OUT = KindRow(
-        _UNKNOWN,
-        "the exporter monitors too few servers to judge cluster {regions}",
-        "the exporter monitors too few servers to judge clusters {regions}",
+        Severity.UNKNOWN, Fault.MONITORING, _SERVERS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the exporter monitors too few servers to judge cluster {regions}",
+        of_several="the exporter monitors too few servers to judge clusters {regions}",
     )
 
-    NOT_DISCOVERED = KindRow(_UNKNOWN, "the exporter cannot list the agents of cluster {regions}")
-    # The agent is a server, or its role is not known.
-    AGENT_SILENT = KindRow(_WARNING, "{names} does not respond{place}", "{names} do not respond{place}")
-    NODE_LOST = KindRow(_WARNING, "client {names} is lost{place}", "{count} clients are lost{place}")
-    NODE_DISCONNECTED = KindRow(
-        _WARNING, "client {names} is disconnected{place}", "{count} clients are disconnected{place}"
+    PROBLEMS_UNKNOWN = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _ALL, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="the exporter cannot tell what is wrong{place}", of_several="",
     )
-    CLIENT_SILENT = KindRow(_WARNING, "client {names} does not respond{place}", "{count} clients do not respond{place}")
-    AGENT_NOT_READY = KindRow(_WARNING, "{names} is not ready{place}", "{names} are not ready{place}")
+    NOT_DISCOVERED = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _ALL, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the exporter cannot list the agents of cluster {regions}", of_several="",
+    )
+    # The agent is a server, or its role is not known.
+    AGENT_SILENT = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.AGENT, wait=REBOOT, normal_starts=3,
+        of_one="{names} does not respond{place}", of_several="{names} do not respond{place}",
+    )
+    NODE_LOST = KindRow(
+        Severity.WARNING, Fault.CLIENTS, _CLIENTS, Topic.NODE, wait=BY_EVIDENCE, normal_starts=3,
+        of_one="client {names} is lost{place}", of_several="{count} clients are lost{place}",
+    )
+    NODE_DISCONNECTED = KindRow(
+        Severity.WARNING, Fault.CLIENTS, _CLIENTS, Topic.NODE, wait=BY_EVIDENCE, normal_starts=3,
+        of_one="client {names} is disconnected{place}", of_several="{count} clients are disconnected{place}",
+    )
+    CLIENT_SILENT = KindRow(
+        Severity.WARNING, Fault.CLIENTS, _CLIENTS, Topic.AGENT, wait=REBOOT, normal_starts=3,
+        of_one="client {names} does not respond{place}", of_several="{count} clients do not respond{place}",
+    )
+    AGENT_NOT_READY = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.AGENT, wait=105, normal_starts=3,
+        of_one="{names} is not ready{place}", of_several="{names} are not ready{place}",
+    )
     DRIVER_UNHEALTHY = KindRow(
-        _WARNING, "client {names} has an unhealthy driver{place}", "{count} clients have an unhealthy driver{place}"
+        Severity.WARNING, Fault.DRIVERS, _CLIENTS, Topic.ALONE, wait=REBOOT, normal_starts=3,
+        of_one="client {names} has an unhealthy driver{place}",
+        of_several="{count} clients have an unhealthy driver{place}",
     )
     CLIENT_UNREACHABLE = KindRow(
-        _WARNING, "the exporter cannot reach client {names}{place}", "the exporter cannot reach {count} clients{place}"
+        Severity.WARNING, Fault.MONITORING, _CLIENTS, Topic.AGENT, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the exporter cannot reach client {names}{place}",
+        of_several="the exporter cannot reach {count} clients{place}",
     )
     AGENT_UNKNOWN = KindRow(
-        _UNKNOWN, "the state of {names} is unknown{place}", "the state of {count} agents is unknown{place}"
+        Severity.UNKNOWN, Fault.MONITORING, _SERVERS, Topic.AGENT, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the state of {names} is unknown{place}", of_several="the state of {count} agents is unknown{place}",
     )
     NODE_UNKNOWN = KindRow(
-        _UNKNOWN, "client {names} has an unknown status{place}", "{count} clients have an unknown status{place}"
+        Severity.UNKNOWN, Fault.MONITORING, _CLIENTS, Topic.NODE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="client {names} has an unknown status{place}",
+        of_several="{count} clients have an unknown status{place}",
     )
 
-    SCHEDULING_STALLED = KindRow(_WARNING, "work waits for the scheduler of {regions}")
+    SCHEDULING_STALLED = KindRow(
+        Severity.WARNING, Fault.SCHEDULER, _JOBS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="work waits for the scheduler of {regions}", of_several="",
+    )
 
     CRITICAL_JOB_STOPPED = KindRow(
-        _CRITICAL, "the critical job {names} does not run{place}", "the critical jobs {names} do not run{place}"
+        Severity.CRITICAL, Fault.JOB, _JOBS, Topic.JOB, wait=55, normal_starts=ANY_NUMBER,
+        of_one="the critical job {names} does not run{place}", of_several="the critical jobs {names} do not run{place}",
     )
-    JOB_DOWN = KindRow(_CRITICAL, "job {names} is down{place}", "jobs {names} are down{place}")
-    JOB_STARTING = KindRow(_WARNING, "job {names} does not run yet{place}", "{count} jobs do not run yet{place}")
-    JOB_DEGRADED = KindRow(_WARNING, "job {names} is degraded{place}", "{count} jobs are degraded{place}")
+    JOB_DOWN = KindRow(
+        Severity.CRITICAL, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=2,
+        of_one="job {names} is down{place}", of_several="jobs {names} are down{place}",
+    )
+    JOB_STARTING = KindRow(
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="job {names} does not run yet{place}", of_several="{count} jobs do not run yet{place}",
+    )
+    JOB_DEGRADED = KindRow(
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=2,
+        of_one="job {names} is degraded{place}", of_several="{count} jobs are degraded{place}",
+    )
     DEPLOYMENT_FAILING = KindRow(
-        _WARNING, "the deployment of {names} fails{place}", "the deployments of {count} jobs fail{place}"
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="the deployment of {names} fails{place}", of_several="the deployments of {count} jobs fail{place}",
     )
     DEPLOYMENT_STUCK = KindRow(
-        _WARNING, "the deployment of {names} is stuck{place}", "the deployments of {count} jobs are stuck{place}"
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="the deployment of {names} is stuck{place}",
+        of_several="the deployments of {count} jobs are stuck{place}",
     )
-    JOB_UNPLACEABLE = KindRow(_WARNING, "job {names} finds no client{place}", "{count} jobs find no client{place}")
-    BATCH_JOB_FAILED = KindRow(_WARNING, "job {names} has failed{place}", "{count} jobs have failed{place}")
+    JOB_UNPLACEABLE = KindRow(
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="job {names} finds no client{place}", of_several="{count} jobs find no client{place}",
+    )
+    BATCH_JOB_FAILED = KindRow(
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="job {names} has failed{place}", of_several="{count} jobs have failed{place}",
+    )
     PERIODIC_JOB_FAILED = KindRow(
-        _WARNING, "the periodic job {names} has failed{place}", "{count} periodic jobs have failed{place}"
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="the periodic job {names} has failed{place}", of_several="{count} periodic jobs have failed{place}",
     )
     PERIODIC_JOB_OVERDUE = KindRow(
-        _WARNING, "the periodic job {names} is overdue{place}", "{count} periodic jobs are overdue{place}"
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="the periodic job {names} is overdue{place}", of_several="{count} periodic jobs are overdue{place}",
     )
-    JOB_FAULTY = KindRow(_WARNING, "job {names} needs attention{place}", "{count} jobs need attention{place}")
+    JOB_FAULTY = KindRow(
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="job {names} needs attention{place}", of_several="{count} jobs need attention{place}",
+    )
 
-    DISCOVERY_FAILING = KindRow(_WARNING, "discovery may miss agents of {regions}")
-    AGENTS_REFUSED = KindRow(_WARNING, "the exporter may not contact agents of {regions}")
-    NODE_ID_SHARED = KindRow(_WARNING, "machines of {regions} share a node ID")
-    NODES_UNREAD = KindRow(_UNKNOWN, "the state of nodes{place} is unknown")
-    JOBS_UNREAD = KindRow(_UNKNOWN, "the state of jobs{place} is unknown")
-    JOBS_INCOMPLETE = KindRow(_WARNING, "jobs{place} are read only in part")
-    JOB_UNREAD = KindRow(
-        _UNKNOWN, "the state of job {names} is unknown{place}", "the state of {count} jobs is unknown{place}"
+    DISCOVERY_FAILING = KindRow(
+        Severity.WARNING, Fault.MONITORING, _MACHINES, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="discovery may miss agents of {regions}", of_several="",
     )
-    CHECKS_UNKNOWN = KindRow(_UNKNOWN, "the results of service checks{place} are unknown")
-    TOKEN_EXCESS = KindRow(_NOTICE, "clients of {regions} receive a token that may do too much")
-    POLL_FAILING = KindRow(_NOTICE, "polls of {names} fail{place}")
+    AGENTS_REFUSED = KindRow(
+        Severity.WARNING, Fault.MONITORING, _MACHINES, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the exporter may not contact agents of {regions}", of_several="",
+    )
+    NODE_ID_SHARED = KindRow(
+        Severity.WARNING, Fault.CLIENTS, _CLIENTS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="machines of {regions} share a node ID", of_several="",
+    )
+    NODES_UNREAD = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _CLIENTS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the state of nodes{place} is unknown", of_several="",
+    )
+    JOBS_UNREAD = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _JOBS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the state of jobs{place} is unknown", of_several="",
+    )
+    JOBS_INCOMPLETE = KindRow(
+        Severity.WARNING, Fault.MONITORING, _JOBS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="jobs{place} are read only in part", of_several="",
+    )
+    JOB_UNREAD = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _JOBS, Topic.JOB, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the state of job {names} is unknown{place}", of_several="the state of {count} jobs is unknown{place}",
+    )
+    CHECKS_UNKNOWN = KindRow(
+        Severity.UNKNOWN, Fault.MONITORING, _JOBS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="the results of service checks{place} are unknown", of_several="",
+    )
+    TOKEN_EXCESS = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _NONE, Topic.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="clients of {regions} receive a token that may do too much", of_several="",
+    )
+    POLL_FAILING = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _SERVERS, Topic.ALONE, wait=300, normal_starts=ANY_NUMBER,
+        of_one="polls of {names} fail{place}", of_several="",
+    )
 
     DEPLOYMENT_WAITS = KindRow(
-        _NOTICE, "the deployment of {names} waits{place}", "the deployments of {count} jobs wait{place}"
+        Severity.NOTICE, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="the deployment of {names} waits{place}", of_several="the deployments of {count} jobs wait{place}",
     )
-    JOB_ROLLED_BACK = KindRow(_NOTICE, "job {names} was rolled back{place}", "{count} jobs were rolled back{place}")
-    JOB_DEPLOYING = KindRow(_NOTICE, "job {names} is being deployed{place}", "{count} jobs are being deployed{place}")
-    NODE_INELIGIBLE = KindRow(_NOTICE, "client {names} is ineligible{place}", "{count} clients are ineligible{place}")
-    NODE_DRAINING = KindRow(_NOTICE, "client {names} is draining{place}", "{count} clients are draining{place}")
+    JOB_ROLLED_BACK = KindRow(
+        Severity.NOTICE, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="job {names} was rolled back{place}", of_several="{count} jobs were rolled back{place}",
+    )
+    JOB_DEPLOYING = KindRow(
+        Severity.NOTICE, Fault.JOB, _JOBS, Topic.JOB, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="job {names} is being deployed{place}", of_several="{count} jobs are being deployed{place}",
+    )
+    NODE_INELIGIBLE = KindRow(
+        Severity.NOTICE, Fault.CLIENTS, _CLIENTS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="client {names} is ineligible{place}", of_several="{count} clients are ineligible{place}",
+    )
+    NODE_DRAINING = KindRow(
+        Severity.NOTICE, Fault.CLIENTS, _CLIENTS, Topic.ALONE, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        of_one="client {names} is draining{place}", of_several="{count} clients are draining{place}",
+    )
 
-    AGENTS_LEFT_OUT = KindRow(_NOTICE, "the exporter monitors only a part of {regions}")
-    NODES_NOT_MONITORED = KindRow(_NOTICE, "nodes{place} are not monitored")
-    JOBS_NOT_MONITORED = KindRow(_NOTICE, "jobs{place} are not monitored")
-    CHECKS_NOT_MONITORED = KindRow(_NOTICE, "not all service checks{place} are monitored")
+    AGENTS_LEFT_OUT = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _MACHINES, Topic.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="the exporter monitors only a part of {regions}", of_several="",
+    )
+    NODES_NOT_MONITORED = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _CLIENTS, Topic.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="nodes{place} are not monitored", of_several="",
+    )
+    JOBS_NOT_MONITORED = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _JOBS, Topic.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="jobs{place} are not monitored", of_several="",
+    )
+    CHECKS_NOT_MONITORED = KindRow(
+        Severity.NOTICE, Fault.MONITORING, _JOBS, Topic.ALONE, wait=NEVER, normal_starts=ANY_NUMBER,
+        of_one="not all service checks{place} are monitored", of_several="",
+    )
+    # fmt: on
 
     @property
     def label(self) -> str:
@@ -143,9 +246,22 @@ class Kind(Enum):
         kind = Kind.CLUSTER_UNKNOWN if self is Kind.SERVERS_LEFT_OUT else self
         return kind.name.lower()
 
+    @property
+    def rank(self) -> int:
+        """The position among all kinds. The worst kind has the rank 0."""
+        return _RANKS[self]
+
+    # The default hash is computed in Python, and thousands of problems are looked up by their kinds.
+    __hash__ = object.__hash__
+
+
+_RANKS = {kind: rank for rank, kind in enumerate(Kind)}
 
 OUTAGES = (Kind.QUORUM_LOST, Kind.LEADER_HANGS, Kind.NO_LEADER)
 """The kinds in which a region has no leader that works."""
+
+BLIND = (Kind.PROBLEMS_UNKNOWN, Kind.NOT_DISCOVERED, Kind.NODES_UNREAD, Kind.JOBS_UNREAD)
+"""The kinds in which the exporter sees nothing of a whole area, so that any fault there would go unnoticed."""
 
 NOT_MONITORED = (Kind.NODES_NOT_MONITORED, Kind.JOBS_NOT_MONITORED, Kind.CHECKS_NOT_MONITORED)
 """The notices that limit what "nothing is wrong" means. Whoever reassures must mention them."""

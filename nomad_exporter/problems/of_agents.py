@@ -9,15 +9,20 @@ from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
 from nomad_exporter.agents.judge.reasons import VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict, poll_reason
 from nomad_exporter.agents.snapshot import Snapshot
+from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason, failure_remedy
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.nomad.sources import HEALTH, SELF
-from nomad_exporter.problems.kinds import Kind, Severity
-from nomad_exporter.problems.problem import About, Problem, since_instant, since_last_change
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.problem import About, Problem, Since, since_instant, since_last_change
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.silent_clients import Silence
 from nomad_exporter.situation.situation import Situation
+
+ELECTION_SECONDS = 30.0
+"""For how long an election can make an agent not ready."""
 
 _SILENT_KINDS = (Kind.AGENT_SILENT, Kind.CLIENT_SILENT, Kind.CLIENT_UNREACHABLE)
 
@@ -27,9 +32,8 @@ _MAY_LOSE_NONE = "no other server may stop."
 
 def problems_of_agents(situation: Situation) -> Iterator[Problem]:
     """Yield the problems of the agents in service. Dead agents are only a warning, unless all agents are dead."""
-    agents = situation.agents_in_service
-    are_all_dead = all(_is_dead(evaluation, situation) for evaluation in agents)
-    for evaluation in agents:
+    are_all_dead = are_all_agents_dead(situation)
+    for evaluation in situation.agents_in_service:
         failures = _failures(evaluation.snapshot)
         verdict = evaluation.first_no
         explained: set[VerdictReason | FailureReason | None] = set()
@@ -41,6 +45,12 @@ def problems_of_agents(situation: Situation) -> Iterator[Problem]:
             if explained.isdisjoint([failure.reason, poll_reason(failure)]):
                 explained.add(failure.reason)
                 yield _failed_poll(evaluation.snapshot, failure, sources, situation)
+
+
+def are_all_agents_dead(situation: Situation) -> bool:
+    """Return whether a situation has agents in service, and all of them are dead."""
+    agents = situation.agents_in_service
+    return bool(agents) and all(_is_dead(evaluation, situation) for evaluation in agents)
 
 
 def _is_dead(evaluation: Evaluation, situation: Situation) -> bool:
@@ -81,7 +91,16 @@ def _verdict_problem(
         details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
         remedy=verdict.remedy,
         reason=reason,
+        is_excused=_is_hiccup(kind, evaluation, since, situation.now),
     )
+
+
+def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Instant) -> bool:
+    """Return whether an election or a few lost packets can explain the problem of an agent."""
+    if kind is Kind.AGENT_NOT_READY:
+        return since is None or now.wall - since.time < ELECTION_SECONDS
+    has_ended = evaluation.snapshot.history.unavailable_at is not None  # Nothing has listened at its address.
+    return evaluation.state is not AgentState.NOT_LIVE and not has_ended
 
 
 def _about(snapshot: Snapshot) -> About:

@@ -34,4 +34,5 @@ def _is_lone_server_with_more_clients(cluster: ClusterState, situation: Situatio
     if cluster.quorum and cluster.quorum.has_too_few_monitored:
         return False  # The problem of the cluster has the same sentence.
     monitored_clients = sum(cluster.clients.values()) if cluster.clients else 0
+    monitored_clients += situation.left_out.get(cluster.key, 0)
     return sum(nodes.counts[condition] for condition in RUNNING) > monitored_clients

@@ -9,8 +9,9 @@ from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.discovery.gaps import find_failures, find_refusals, find_shared_ids, find_undiscovered
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.token_excess import EXCESS_TEXTS
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.situation import Situation
 

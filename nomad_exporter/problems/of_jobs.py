@@ -11,12 +11,14 @@ from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.jobs.judge.texts import name_namespaces
 from nomad_exporter.jobs.judge.verdict import JudgedJob, JudgedJobs
-from nomad_exporter.jobs.read.model import Capability, Deployment, JobKind, Jobs
+from nomad_exporter.jobs.read.model import Capability, Deployment, DeploymentStatus, JobKind, Jobs
+from nomad_exporter.jobs.read.troubles import Cause
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason, failure_remedy
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.situation import Situation
 
@@ -57,6 +59,10 @@ _DEPLOYMENTS: Mapping[JobState, Kind] = {
     JobState.DEPLOYING: Kind.JOB_DEPLOYING,
 }
 """The states that get a notice although the job is ok."""
+
+_CAUSES_IN_NORMAL_WORK = (None, Cause.UNKNOWN, Cause.STOPPED, Cause.PRESTART_WAITING)
+
+_UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
 
 
 class _Loss(NamedTuple):
@@ -107,7 +113,7 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
             jobs += [(read, judged) for judged in known.not_ok]
             yield from _deployments(read, known)
         else:
-            yield _gap_problem(entry.region, known)
+            yield _gap_problem(entry, known)
         if entry.outdated:
             yield from as_last_seen((_fault(read, judged) for judged in entry.outdated.not_ok), read.time)
             yield from as_last_seen(_deployments(read, entry.outdated), read.time)
@@ -187,13 +193,24 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since,
         details=f"{judged.verdict.summary_for_label}.",
         remedy=judged.verdict.remedy_in(region.name),
         is_confirmed=is_certain,
+        is_excused=_may_be_normal_work(judged),
     )
 
 
-def _gap_problem(region: RegionKey, gap: JobsGap) -> Problem:
-    kind = Kind.JOBS_NOT_MONITORED if gap.reason is GapReason.NOT_MONITORED else Kind.JOBS_UNREAD
+def _may_be_normal_work(judged: JudgedJob) -> bool:
+    """Return whether a job may only lack allocations because it is started, deployed, scaled or moved."""
+    verdict = judged.verdict
+    if verdict.state in (JobState.STARTING, JobState.REPLACING) or verdict.cause in _CAUSES_IN_NORMAL_WORK:
+        return True
+    return judged.job.deployment is not None and judged.job.deployment.status in _UNDER_WAY
+
+
+def _gap_problem(entry: RegionJobs, gap: JobsGap) -> Problem:
+    # A token that stops working after a read is a fault, and does not mean that jobs are not monitored.
+    is_monitored = gap.reason is not GapReason.NOT_MONITORED or entry.was_read
+    kind = Kind.JOBS_UNREAD if is_monitored else Kind.JOBS_NOT_MONITORED
     message = f"The jobs have no verdicts, because {gap.cause}."
-    return Problem(kind=kind, region=region, message=message, remedy=gap.remedy)
+    return Problem(kind=kind, region=entry.region, message=message, remedy=gap.remedy)
 
 
 def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
@@ -221,4 +238,5 @@ def _what_is_unread(region: RegionKey, jobs: Jobs) -> Iterator[Problem]:
             region=region,
             message=f"The capability {capability} is missing{where}. Not detected: {loss.undetected}.",
             remedy=None if is_rejected else Remedy(loss.advice),
+            is_confirmed=False if loss.severity is Severity.NOTICE else None,
         )

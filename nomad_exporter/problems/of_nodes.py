@@ -13,14 +13,18 @@ from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import failure_remedy
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Problem, Since, as_last_seen
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.region_nodes import NodesGap
 from nomad_exporter.situation.situation import Situation
 
 MAINTENANCE_SECONDS = 2 * 3600.0
 """How long a maintenance may take before it counts towards ``MAINTENANCE_SHARE``."""
+
+DRAIN_SECONDS = 600.0
+"""For how long the maintenance of a further node is normal work, even if that of many others is overdue."""
 
 MAINTENANCE_SHARE = 0.5
 """The share of the running nodes from which a long maintenance is a warning, as in ``NomadClientsIneligible``."""
@@ -71,13 +75,12 @@ def problems_of_nodes(situation: Situation) -> Iterator[Problem]:
             continue
         if known.outdated:
             yield from as_last_seen(_problems_of_list(region, known.outdated, situation, known.read_at), known.read_at)
-        if situation.node_ids is None:
-            yield _gap_problem(region, known)
+        yield _gap_problem(region, known)
 
 
 def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situation, read_at: float) -> Iterator[Problem]:
-    escalations = _find_escalations(nodes, situation.now) if situation.node_ids is None else {}
-    for judged in sorted(filter(situation.has_node, nodes.with_condition(*_KINDS)), key=_interest):
+    escalations = _find_escalations(nodes, situation.now)
+    for judged in sorted(nodes.with_condition(*_KINDS), key=_interest):
         message = _with_placement(describe_node(judged), judged.node)
         escalation = escalations.get(judged.condition)
         yield Problem(
@@ -89,10 +92,10 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             message=f"{message} {escalation.finding}" if escalation else message,
             details=_DETAILS.get(judged.condition, ""),
             remedy=node_remedy(judged, region.name),
-            is_confirmed=_is_missed(judged, nodes, read_at) if judged.condition in MISSING else None,
+            is_confirmed=_is_confirmed(judged, nodes, read_at, is_escalated=escalation is not None),
             own_severity=escalation.severity if escalation else None,
         )
-    for judged in filter(situation.has_node, nodes.with_unhealthy_drivers):
+    for judged in nodes.with_unhealthy_drivers:
         for driver in judged.unhealthy_drivers:
             yield Problem(
                 kind=Kind.DRIVER_UNHEALTHY,
@@ -105,8 +108,12 @@ def _problems_of_list(region: RegionKey, nodes: JudgedNodes, situation: Situatio
             )
 
 
-def _is_missed(judged: JudgedNode, nodes: JudgedNodes, read_at: float) -> bool:
-    """Return whether a node has been missing for longer than normal work explains."""
+def _is_confirmed(judged: JudgedNode, nodes: JudgedNodes, read_at: float, *, is_escalated: bool) -> bool | None:
+    """Return whether a node has had its condition for longer than normal work explains. None if its kind decides."""
+    if judged.condition in MAINTENANCE:
+        return is_escalated and read_at - judged.since >= DRAIN_SECONDS
+    if judged.condition not in MISSING:
+        return None
     patience = REPLACEMENT_SECONDS if judged.node.group in nodes.autoscaled_groups else REBOOT_SECONDS
     return read_at - judged.since >= patience
 

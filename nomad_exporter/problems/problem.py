@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
@@ -14,7 +14,8 @@ from nomad_exporter.jobs.read.model import JobKey
 from nomad_exporter.nodes.read.node import Node
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.failures import FailureReason
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import Area, Severity, Topic
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.timeline import Timeline
 
@@ -66,6 +67,9 @@ class About(NamedTuple):
 ProblemKey = tuple[Kind, RegionKey, str, str]
 """What tells a problem from all others, for as long as it lasts."""
 
+TopicKey = tuple[Topic | Kind, RegionKey, str, str]
+"""What the problems have in common that are symptoms of one fault."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Problem:
@@ -105,18 +109,61 @@ class Problem:
     """Whether normal work cannot explain the problem. None if only its kind and its start can tell."""
 
     last_seen: float | None = None
-    """The Unix time of the outdated read that showed the problem. Time that passes without a read proves nothing."""
+    """The Unix time of the outdated read that showed the problem. Time that passes without a read proves nothing.
+
+    For a recurring problem that pauses, it is the time at which the pause began.
+    """
+
+    is_excused: bool = False
+    """Whether this sighting may be normal work, such as a deployment, or a hiccup, such as a single time-out."""
+
+    returns: int = 0
+    """How often a recurring problem has come back. 0 for any other problem."""
 
     @property
     def key(self) -> ProblemKey:
         """The identity of the problem. An agent can have several failed polls, and a node several drivers."""
-        distinction = str(self.reason) if self.kind is Kind.POLL_FAILING else self.about.driver
-        return self.kind, self.region, self.name, distinction
+        return self.kind, self.region, self.name, self._distinction
+
+    @property
+    def topic_key(self) -> TopicKey:
+        """The identity of the fault of which the problem is a symptom."""
+        topic = self.kind.value.topic
+        if topic is Topic.ALONE:
+            return self.kind, self.region, self.name, self._distinction
+        # The region of an agent becomes known with its first answer.
+        region = RegionKey(self.region.cluster, "") if topic is Topic.AGENT else self.region
+        return topic, region, self.name, ""
+
+    @property
+    def _distinction(self) -> str:
+        return str(self.reason) if self.kind is Kind.POLL_FAILING else self.about.driver
 
     @property
     def severity(self) -> Severity:
         """How bad the problem is."""
         return self.own_severity or self.kind.value.severity
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether somebody must act now. For a job, that requires ``--verdict.critical-jobs`` to select the job."""
+        if self.about.job is None:
+            return self.severity is Severity.CRITICAL
+        return self.about.job.is_critical and self.kind not in (Kind.DEPLOYMENT_WAITS, Kind.JOB_UNREAD)
+
+    @property
+    def alert_severity(self) -> Severity:
+        """The word for the severity in the metric, the log, the JSON and the HTML. It is never ``UNKNOWN``."""
+        if self.severity is Severity.NOTICE:
+            return Severity.NOTICE
+        return Severity.CRITICAL if self.is_urgent else Severity.WARNING
+
+    @property
+    def areas(self) -> Sequence[Area]:
+        """Whether the problem concerns servers, clients or jobs."""
+        if self.about.node or self.about.is_only_client:
+            return (Area.CLIENTS,)
+        return self.kind.value.areas
 
     def with_causes(self) -> Iterator[Problem]:
         """Yield this problem, its cause, the cause of that cause, and so on."""
@@ -124,6 +171,18 @@ class Problem:
         while problem:
             yield problem
             problem = problem.cause
+
+
+def with_causes_from(causes: Mapping[ProblemKey, Problem], problems: Iterable[Problem]) -> list[Problem]:
+    """Return the ``problems``, each with the cause that ``causes`` has under the key of its present cause, or none."""
+    return [_with_cause_from(causes, problem) for problem in problems]
+
+
+def _with_cause_from(causes: Mapping[ProblemKey, Problem], problem: Problem) -> Problem:
+    if problem.cause is None:
+        return problem
+    cause = causes.get(problem.cause.key)
+    return replace(problem, cause=_with_cause_from(causes, cause) if cause else None)
 
 
 def as_last_seen(problems: Iterable[Problem], read_at: float) -> Iterator[Problem]:

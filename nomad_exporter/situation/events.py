@@ -1,4 +1,4 @@
-"""The events about verdicts and clusters: their kinds, and what their log lines and rows say."""
+"""The events about verdicts and clusters: their kinds, and what their log lines say."""
 
 from __future__ import annotations
 
@@ -8,18 +8,17 @@ from dataclasses import dataclass, replace
 
 from nomad_exporter.agents.events import about_agent
 from nomad_exporter.agents.judge.cluster import ClusterState, ClusterStatus, cluster_verdict
-from nomad_exporter.agents.judge.quorum.state import VoterHealth
 from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.agents.judge.verdict import Verdict
-from nomad_exporter.base.text import name_agents, shorten
+from nomad_exporter.base.text import name_agents
 from nomad_exporter.events.event import Category, Entity, Event, EventKind
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
 
 VERDICT_KINDS: Mapping[tuple[Question, bool], EventKind] = {
-    (Question.LIVE, True): EventKind("live", "agent live", phrase="live"),
-    (Question.LIVE, False): EventKind("not_live", "agent not live", logging.ERROR, phrase="not live"),
-    (Question.READY, True): EventKind("ready", "agent ready", phrase="ready"),
-    (Question.READY, False): EventKind("not_ready", "agent not ready", logging.WARNING, phrase="not ready"),
+    (Question.LIVE, True): EventKind("live", "agent live", is_listed=False),
+    (Question.LIVE, False): EventKind("not_live", "agent not live", logging.ERROR, is_listed=False),
+    (Question.READY, True): EventKind("ready", "agent ready", is_listed=False),
+    (Question.READY, False): EventKind("not_ready", "agent not ready", logging.WARNING, is_listed=False),
 }
 """The kind of event of a verdict, by question and answer."""
 
@@ -55,12 +54,12 @@ CLUSTER_LINES: Mapping[ClusterStatus, StatusLines] = {
 
 
 def verdict_event(agent: AgentKey, verdict: Verdict) -> Event:
-    """Return the event of an agent whose verdict has a new reason. The payload is the verdict."""
+    """Return the event of an agent whose verdict has a new reason."""
     kind = VERDICT_KINDS[verdict.question, verdict.ok]
     if verdict.question is Question.READY and verdict.is_fault_of_exporter:
-        kind = replace(kind, message="agent state unknown", phrase="unknown")
+        kind = replace(kind, message="agent state unknown")
     fields = {"reason": str(verdict.reason)}
-    return Event(kind, about_agent(agent), fields, details={"message": verdict.message}, payload=verdict)
+    return Event(kind, about_agent(agent), fields, details={"message": verdict.message})
 
 
 def about_cluster(region: RegionKey) -> Entity:
@@ -73,29 +72,26 @@ def cluster_kind(previous: ClusterStatus | None, status: ClusterStatus) -> Event
     """Return the kind of event with which a cluster enters a ``status``. ``previous`` is None for a first status."""
     lines = CLUSTER_LINES[status]
     if previous and lines.is_working and CLUSTER_LINES[previous].recovered:
-        return EventKind(CLUSTER_EVENT, CLUSTER_LINES[previous].recovered)
-    return EventKind(CLUSTER_EVENT, lines.entered, lines.level)
+        return EventKind(CLUSTER_EVENT, CLUSTER_LINES[previous].recovered, is_listed=False)
+    return EventKind(CLUSTER_EVENT, lines.entered, lines.level, is_listed=False)
 
 
 def cluster_event(previous: ClusterStatus | None, status: ClusterStatus, state: ClusterState) -> Event:
-    """Return the event of a cluster that has a new ``status``. The payload is that status."""
+    """Return the event of a cluster that has a new ``status``."""
     kind = cluster_kind(previous, status)
     if state.is_as_planned:
         kind = replace(kind, level=logging.INFO)
 
     details = {}
-    summary = ""
     quorum = state.quorum
     if quorum:
         details["voters"] = str(quorum.count.total)
         for health, number in quorum.voters_by_health.items():
             details[str(health)] = str(number)
         details["quorum_size"] = str(quorum.count.quorum_size)
-        summary = f"{quorum.voters_by_health[VoterHealth.HEALTHY]} of {quorum.count.total} voters healthy"
     if status is ClusterStatus.CONFLICTING:
         details.update(name_agents(state.agents))
         details["remedy"] = str(cluster_verdict(state).remedy)
-        summary = f"servers {','.join(shorten(state.agents))}"
 
     cluster = about_cluster(RegionKey(state.name, state.region))
-    return Event(kind, cluster, {"state": str(status)}, details=details, summary=summary, payload=status)
+    return Event(kind, cluster, {"state": str(status)}, details=details)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Container, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
@@ -17,6 +18,7 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.nomad.agent import Agent, AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.regions.subject import RegionSource
+from nomad_exporter.situation.suspects import Likeness, Suspects, find_suspects, likeness_of
 from nomad_exporter.situation.timeline import UNSEEN, Timeline
 
 LOGGED_QUESTIONS = (Question.LIVE, Question.READY)
@@ -41,6 +43,8 @@ class KnownAgent(NamedTuple):
     expires_at: float = -math.inf
     """When to evaluate the agent again even without a new reading, in monotonic time. Verdicts also depend on ages."""
     is_client: bool = False
+    likeness: Likeness | None = None
+    """None unless the agent is a healthy client."""
 
 
 KnownAgents = Mapping[AgentKey, KnownAgent]
@@ -88,6 +92,7 @@ class FleetState:
     thresholds: Thresholds | None = None
     """The thresholds with which the verdicts were made. A reload can change them."""
     regions: RegionTimelines = field(default_factory=dict)
+    suspects: Suspects = field(default_factory=Suspects)
 
     def timeline_of(self, region: RegionKey, source: RegionSource[Any, Any], key: Hashable) -> Timeline:
         """Return the timeline of a node by its ID, or of a job by its key."""
@@ -105,19 +110,21 @@ def next_state(
     has_same_thresholds = thresholds == before.thresholds
     agents = {}
     servers = []
+    by_likeness: dict[Likeness | None, list[Snapshot]] = defaultdict(list)
     for snapshot in fleet:
         key = snapshot.agent.key
         known = before.agents.get(key)
         if not (known and has_same_thresholds and _is_still_valid(known, snapshot, now)):
             known = _update_agent(known, snapshot, now, thresholds)
         agents[key] = known
+        by_likeness[known.likeness].append(snapshot)
         if not known.is_client:
             servers.append(snapshot)
     # Most agents are clients. They matter to a cluster's status only if a server has not reported its region.
     has_all_regions = all(server.known_region for server in servers)
     relevant = servers if has_all_regions else fleet
     clusters = update_clusters(before.clusters, relevant, polled, now, thresholds)
-    return FleetState(agents, clusters, thresholds)
+    return FleetState(agents, clusters, thresholds, suspects=find_suspects(by_likeness))
 
 
 def known_about(agent: Agent, known: KnownAgent | None) -> KnownAgent:
@@ -155,7 +162,8 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     intervals = READY_INTERVALS if state is AgentState.READY else 1
     expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
     is_client = snapshot.known_roles == {Role.CLIENT}
-    return KnownAgent(snapshot.agent, verdicts, timeline, snapshot.last_significant_reading, expires_at, is_client)
+    reading = snapshot.last_significant_reading
+    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness_of(evaluation))
 
 
 def update_clusters(

@@ -41,7 +41,9 @@ def region_jobs(region: RegionKey, agents: Store[Any], regions: RegionStore[Any]
         return RegionJobs(region, _explain_gap(GapReason.UNREAD, agents.servers_of(region)))
     age = now.since(listing.answered)
     if listing.answer.obstacle:
-        return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age)
+        memory = listing.answer.memory
+        was_read = memory is not None and memory.answers is not None
+        return RegionJobs(region, obstacle_gap(listing.answer.obstacle), age, was_read=was_read)
     if not listing.is_fresh(now):
         return RegionJobs(region, _explain_gap(GapReason.OUTDATED, agents.servers_of(region)), age, listing.judgement)
     return RegionJobs(region, listing.judgement, age, checks_age=checks_age(region, regions, now))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterable, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -14,14 +14,21 @@ from nomad_exporter.base.clock import Instant
 from nomad_exporter.discovery.cluster import Discovery
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nodes.judge.verdict import JudgedNode
-from nomad_exporter.nomad.agent import AgentKey
+from nomad_exporter.nomad.agent import AgentKey, RegionKey
 from nomad_exporter.nomad.models import Role
 from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
 from nomad_exporter.situation.fleet_state import FleetState
 from nomad_exporter.situation.knowledge import Knowledge
 from nomad_exporter.situation.region_jobs import of_clusters
 from nomad_exporter.situation.region_nodes import RegionNodes, find_region_nodes
-from nomad_exporter.situation.silent_clients import RETIRED, Silence, SilentClients, find_silent_clients, node_id_of
+from nomad_exporter.situation.silent_clients import (
+    RETIRED,
+    Silence,
+    SilentClients,
+    find_silent_clients,
+    node_id_of,
+    with_advice,
+)
 from nomad_exporter.situation.timeline import UNSEEN, Timeline
 
 
@@ -31,6 +38,9 @@ class Situation:
 
     now: Instant
     agents: Sequence[Evaluation]
+    left_out: Mapping[RegionKey, int] = field(default_factory=dict)
+    """The number of healthy clients in each region that are not among the ``agents``."""
+
     silent_clients: SilentClients = field(default_factory=dict)
     clusters: Sequence[ClusterState] = ()
     leaders: Container[AgentKey] = ()
@@ -105,10 +115,20 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
     )
 
 
-def situation_without_clients(known: Knowledge, now: Instant) -> Situation:
-    """Return the situation of all clusters, nodes and jobs, but without the agents that are only clients."""
-    entries = [entry for entry in known.store.entries() if entry.snapshot.known_roles != {Role.CLIENT}]
-    return situation_of_fleet(known, evaluate_agents(known, entries, now), now)
+def situation_of_suspects(known: Knowledge, now: Instant) -> Situation:
+    """Return the situation of all clusters, nodes and jobs, but of the agents only with the suspects of the last check.
+
+    It has the same problems as the whole situation, and its cost does not depend on the number of healthy clients.
+    """
+    suspects = known.fleet_state().suspects
+    servers = [snapshot for snapshot in suspects.snapshots if snapshot.may_be_server]
+    clients = [snapshot for snapshot in suspects.snapshots if not snapshot.may_be_server]
+    agents = [
+        *evaluate(servers, servers, now, known.thresholds),
+        *evaluate((), clients, now, known.thresholds, (Question.LIVE, Question.READY)),
+    ]
+    situation = situation_of_fleet(known, with_advice(agents, known.nodes(now), now), now)
+    return replace(situation, left_out=suspects.left_out)
 
 
 def situation_of_agents(known: Knowledge, entries: Iterable[Entry[Any]], now: Instant) -> Situation:

@@ -23,16 +23,16 @@ class Watch:
     """Finds the events of verdicts, clusters, nodes and jobs. Only one thread at a time may call ``check``.
 
     ``knowledge`` returns the knowledge under the current configuration.
-    ``request_check`` must arrange for a call of ``check`` within ``limits.BURST_SECONDS``.
+    ``hasten_check`` must arrange for a call of ``check`` within ``limits.BURST_SECONDS``.
     """
 
     def __init__(
-        self, log: EventLog, knowledge: Callable[[], Knowledge], clock: Clock, request_check: Callable[[], None]
+        self, log: EventLog, knowledge: Callable[[], Knowledge], clock: Clock, hasten_check: Callable[[], None]
     ) -> None:
         self._log = log
         self._knowledge = knowledge
         self._clock = clock
-        self._request_check = request_check
+        self._hasten_check = hasten_check
         self._is_check_requested = False
         self._state = FleetState()
         self._nodes: KnownNodes = {}
@@ -49,7 +49,7 @@ class Watch:
         """
         if changes:
             self._log.add(changes)
-        self._request_check_once()
+        self.request_check()
 
     def check(self) -> None:
         """Log what has changed since the last check, and the events that the log has held back until now."""
@@ -59,7 +59,7 @@ class Watch:
         finally:
             self._log.write_due()
             if self._log.has_bursts:
-                self._request_check_once()
+                self.request_check()
 
     def _compare(self, known: Knowledge, now: Instant) -> None:
         before = self._state
@@ -74,7 +74,8 @@ class Watch:
         self._jobs, job_events = compare_jobs(self._jobs, known.jobs(now))
         self._log.add(job_events)
 
-    def _request_check_once(self) -> None:
+    def request_check(self) -> None:
+        """Arrange for a check within ``limits.BURST_SECONDS``."""
         if not self._is_check_requested:
             self._is_check_requested = True
-            self._request_check()
+            self._hasten_check()

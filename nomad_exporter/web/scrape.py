@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import replace
 from functools import lru_cache
 from itertools import chain
@@ -14,10 +14,7 @@ from nomad_exporter.metrics.compression import Part, compress, join
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.page import render_discovery, render_page, render_problems, render_regions
 from nomad_exporter.metrics.render_region import RenderedListing
-from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.findings import to_findings
 from nomad_exporter.situation.evaluations import evaluate_agents, evaluate_clusters
-from nomad_exporter.situation.situation import Situation, situation_of_fleet
 from nomad_exporter.web.selection import select_agents
 from nomad_exporter.web.site import Site
 
@@ -38,16 +35,14 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     if request.query_params.get("agent"):
         parts = render_page(entries, evaluations, [], now, max_age, exposition_format)
     else:
-        situation = situation_of_fleet(site, evaluations, now)
-        clusters = _clusters_with_all_agents(site, situation)
+        clusters = [cluster for cluster in evaluate_clusters(site, evaluations, now) if cluster.is_polled]
         if site.pacer and site.store.pending:
             # Some clients of a large fleet have not been polled yet, so the numbers of clients would be too low.
             clusters = [replace(cluster, clients=None) for cluster in clusters]
-        problems = find_problems(situation)
         other_parts = [
             *render_regions(_listings_of(site, clusters, now), exposition_format),
             render_discovery(site.discoveries, entries, exposition_format),
-            render_problems(to_findings(problems, site.sightings, now), exposition_format),
+            render_problems(site.record(now).findings, exposition_format),
             site.self_metrics.recent_page(exposition_format, now),
         ]
         parts = chain(render_page(entries, evaluations, clusters, now, max_age, exposition_format), other_parts)
@@ -59,13 +54,6 @@ def scrape(site: Site, request: Request, now: Instant) -> Response:
     else:
         body = join(parts)
     return Response(200, body, exposition_format.value, headers)
-
-
-def _clusters_with_all_agents(site: Site, situation: Situation) -> Sequence[ClusterState]:
-    """Return the states of the clusters. Unlike those of the ``situation``, they also count the retired clients."""
-    if len(situation.agents_in_service) == len(situation.agents):
-        return situation.clusters
-    return [cluster for cluster in evaluate_clusters(site, situation.agents, situation.now) if cluster.is_polled]
 
 
 def _listings_of(site: Site, clusters: Iterable[ClusterState], now: Instant) -> list[RenderedListing]:

@@ -13,7 +13,7 @@ from nomad_exporter.metrics.render import Rendered
 from nomad_exporter.metrics.render_region import RenderedListing, render_listing
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
-from nomad_exporter.problems.sightings import Sightings
+from nomad_exporter.problems.record import Record
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.situation.knowledge import Knowledge
 from nomad_exporter.situation.pace import Pacer
@@ -38,14 +38,18 @@ class Site(Knowledge):
     """Requests a reload, whose future may raise ReloadError. None if reloading over HTTP is disabled."""
     recent_events: Callable[[], Sequence[DatedEvent]] = tuple
     """Returns the newest events of the event log, the oldest first."""
-    sightings: Sightings = field(default_factory=Sightings)
-    """When the scrapes have first shown each problem."""
+    record_of: Callable[[Knowledge, Instant], Record]
+    """Returns the record of problems."""
     pacer: Pacer | None = None
     """Is told which clients the probes ask about. None unless the fleet is large."""
     own_agent: str = ""
     """The agent that a probe is about if it names no agent and no cluster. If empty, the probe is about all agents."""
     ui_urls: Mapping[RegionKey, str] = field(default_factory=dict)
     """The URLs of Nomad's web interface, as in ``Config.ui_urls``."""
+
+    def record(self, now: Instant) -> Record:
+        """Return the record of problems. If the problems are not known, one of its problems says so."""
+        return self.record_of(self, now)
 
     def is_polling(self, now: Instant) -> bool:
         """Return whether any poll has started or ended within the stall timeout. True if there is no agent to poll."""

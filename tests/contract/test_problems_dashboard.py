@@ -2,8 +2,8 @@
 
 import pytest
 
-from nomad_exporter.problems.faults import Fault
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import Fault
 from tests.support.dashboards import assert_results, queries, readings, with_letters
 
 QUERIES = {query.title.removeprefix("Nomad / "): query.expr for query in readings()}

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -51,6 +51,15 @@ class SimulatedChore:
             request.set_result(None)
 
 
+@dataclass
+class _Repeating:
+    """The request of a chore, and when it is next due."""
+
+    seconds: float
+    request: Callable[[], object]
+    due: float = math.inf
+
+
 class SimulatedSchedule:
     """Stands in for ``Schedule``. An exception of a poll ends the history.
 
@@ -76,6 +85,7 @@ class SimulatedSchedule:
         self._on_activity = on_activity
         self._aliases: dict[str, str] = {}
         self._next_beat = math.inf
+        self._chores: dict[str, _Repeating] = {}
 
     def start(self) -> None:
         self.replace(self._first_polls)
@@ -97,14 +107,22 @@ class SimulatedSchedule:
         self._plan_beat()
 
     def add_chore(self, name: str, seconds: float, request: Callable[[], object]) -> None:
-        def repeat() -> None:
-            request()
-            self._loop.call_at(self._loop.now + seconds, repeat)
-
-        self._loop.call_at(self._loop.now + seconds, repeat)
+        self._chores[name] = _Repeating(seconds, request)
+        self.hasten_chore(name, seconds)
 
     def hasten_chore(self, name: str, seconds: float) -> None:
-        """Do nothing: these chores write the log and report to systemd, and no verdict depends on them."""
+        chore = self._chores.get(name)
+        due = self._loop.now + seconds
+        if chore and due < chore.due:
+            chore.due = due
+            self._loop.call_at(due, partial(self._request_chore, name, due))
+
+    def _request_chore(self, name: str, due: float) -> None:
+        chore = self._chores[name]
+        if chore.due == due:  # Otherwise an earlier request has replaced this one.
+            chore.due = math.inf
+            self.hasten_chore(name, chore.seconds)
+            chore.request()
 
     def _alias(self, name: str) -> str:
         if self._chance is None:

@@ -24,7 +24,7 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.sources import enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.kinds import Severity
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.situation.situation import whole_situation
 from nomad_sim.api.routes import NomadApi
 from tests.support.clusters import calm_cluster, client_setups, pass_time

@@ -30,7 +30,7 @@ from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.store import RegionStore
 from nomad_exporter.web.site import Site
 from tests.support.answers import AGENT, FakeWire, self_body
-from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, get, handle, page_of, poll_wanted
+from tests.support.pages import ADDRESS, AT, MAX_AGE, TIMEOUT, first_look, get, handle, page_of, poll_wanted
 from tests.support.recordings import read_nodes, situations
 from tests.support.regions import read_regions, region_reader
 from tools.catalogue import MAIN_REQUESTS
@@ -244,9 +244,8 @@ def outcome(source: Source[Any], reply: Reply) -> FailureReason | None:
     store, regions = _poll(AGENT, {**_DEFAULT, **dict.fromkeys(PATHS[source], reply)})
     entries = store.entries()
     _check_page(lambda form: page_of((*_other_entries(), *entries), AT, MAX_AGE, form) + form.trailer)
-    site = Site(
-        store, Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE), regions=regions, self_metrics=_SELF_METRICS
-    )
+    thresholds = Thresholds(health_interval=TIMEOUT, max_age=MAX_AGE)
+    site = Site(store, thresholds, regions=regions, self_metrics=_SELF_METRICS, record_of=first_look)
     assert handle(site, get("/"), AT).status_code == 200
     assert handle(site, get("/health"), AT).status_code in (200, 500, 503)
     _check_unique(_parse(parse_text, handle(site, get("/metrics"), AT).body))

@@ -28,7 +28,7 @@ from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.web.site import Site
 from tests.support.job_facts import loop
-from tests.support.pages import NOW, fleet, get, handle
+from tests.support.pages import NOW, first_look, fleet, get, handle
 
 
 def job_key(name: str) -> JobKey:
@@ -88,7 +88,9 @@ class _SiteWithJobs(Site):
 
 def site_with_jobs(regions: Sequence[RegionJobs], **changed: Any) -> Site:
     """Return a site that knows exactly these regions."""
-    return _SiteWithJobs(fleet("s1"), Thresholds(), self_metrics=SelfMetrics(), given=regions, **changed)
+    return _SiteWithJobs(
+        fleet("s1"), Thresholds(), self_metrics=SelfMetrics(), record_of=first_look, given=regions, **changed
+    )
 
 
 def ask_jobs(regions: Sequence[RegionJobs], query: str = "", **changed: Any) -> Response:

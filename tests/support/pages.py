@@ -23,7 +23,12 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Health
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, SOURCES, Reply, Source, enabled_sources
 from nomad_exporter.nomad.tokens import Tokens
+from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.record import Record, first_record, next_step
 from nomad_exporter.regions.store import RegionStore
+from nomad_exporter.situation.knowledge import Knowledge
+from nomad_exporter.situation.situation import Situation as WholeSituation
+from nomad_exporter.situation.situation import whole_situation
 from nomad_exporter.web.responder import responder
 from nomad_exporter.web.site import Site
 from tests.support.answers import agent
@@ -61,7 +66,18 @@ def site_of(
     store: Store[Rendered], thresholds: Thresholds | None = None, regions: RegionStore[Any] | None = None
 ) -> Site:
     """Return a site of ``store``, by default with the default thresholds and without anything known about regions."""
-    return Site(store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions or region_store())
+    regions = regions or region_store()
+    return Site(store, thresholds or Thresholds(), self_metrics=SelfMetrics(), regions=regions, record_of=first_look)
+
+
+def first_look(known: Knowledge, now: Instant) -> Record:
+    """Return the record after a first step that has taken place just now."""
+    return record_of(whole_situation(known, now))
+
+
+def record_of(situation: WholeSituation) -> Record:
+    """Return the record after a first step in this situation."""
+    return next_step(first_record(situation.now), find_problems(situation), situation.now).record
 
 
 def recorded(source: Source[Any], name: str, seconds: float = 4.0) -> Reading[Any]:

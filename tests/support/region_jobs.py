@@ -17,7 +17,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.sources import HEALTH, SELF
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.web.site import Site
-from tests.support.pages import NOW, recorded, store_of
+from tests.support.pages import NOW, first_look, recorded, store_of
 
 REGION = RegionKey("default", "global")
 
@@ -93,4 +93,4 @@ class SiteWithJobs(Site):
 def site_with(*regions: RegionJobs, **fields: Any) -> Site:
     """Return a site with one ready client, and with the jobs of these regions."""
     store = store_of(*(recorded(source, "2.0.5/healthy/c1-client") for source in (HEALTH, SELF)))
-    return SiteWithJobs(store, Thresholds(), self_metrics=SelfMetrics(), given=regions, **fields)
+    return SiteWithJobs(store, Thresholds(), self_metrics=SelfMetrics(), record_of=first_look, given=regions, **fields)

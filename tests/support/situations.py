@@ -10,13 +10,12 @@ from msgspec.structs import replace
 from nomad_exporter.agents.judge.cluster import cluster_states
 from nomad_exporter.agents.judge.evaluate import evaluate
 from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.findings import Finding, to_findings
+from nomad_exporter.problems.findings import Finding
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.problems.sightings import Sightings
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.web.status.overview import Overview, build_overview
 from tests.support.fleets import AT, THRESHOLDS, Fleet, client, cluster, dead, leaderless
-from tests.support.pages import NOW
+from tests.support.pages import NOW, record_of
 
 
 def with_dead(*names: str, voters: int = 3) -> Fleet:
@@ -48,8 +47,9 @@ def findings_of(fleet: Fleet | None = None, *, at: float | None = None, **fields
     """Return what a first scrape exports, by default at the time of the situation, and otherwise at a Unix time."""
     situation = situation_of(fleet, **fields)
     now = situation.now if at is None else situation.now + (at - situation.now.wall)
-    return to_findings(find_problems(dataclasses.replace(situation, now=now)), Sightings(), now)
+    return list(record_of(dataclasses.replace(situation, now=now)).findings)
 
 
 def overview_of(fleet: Fleet | None = None, **fields: Any) -> Overview:
-    return build_overview(situation_of(fleet, **fields))
+    situation = situation_of(fleet, **fields)
+    return build_overview(situation, record_of(situation))

@@ -20,7 +20,8 @@ from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.mistakes import Mistake, MistakeRow
-from nomad_exporter.problems.kinds import NOT_MONITORED, Kind
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import NEVER
 from nomad_exporter.web.routes import ROUTES
 from tools.catalogue import FAMILIES
 from tools.docs.limits import INTERNAL_LIMITS, LIMITS, Limit
@@ -89,12 +90,9 @@ def essential_metrics() -> str:
     return "".join(f"- `{family.name}`\n" for family in FAMILIES if family.is_essential)
 
 
-_NEVER_CONFIRMED = (Kind.TOKEN_EXCESS, Kind.JOB_DEPLOYING, Kind.AGENTS_LEFT_OUT, *NOT_MONITORED)
-
-
 def exported_kinds() -> list[Kind]:
     """Return the kinds of problems that can have a series. Leave out a kind that has the label of another."""
-    return [kind for kind in Kind if kind not in _NEVER_CONFIRMED and kind.label == kind.name.lower()]
+    return [kind for kind in Kind if kind.value.wait != NEVER and kind.label == kind.name.lower()]
 
 
 def problem_kinds() -> str:

@@ -39,7 +39,8 @@ from nomad_exporter.nodes.events import NodeChange
 from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
-from nomad_exporter.problems.faults import Fault
+from nomad_exporter.problems.events import ProblemChange
+from nomad_exporter.problems.traits import Fault
 from nomad_exporter.reports.report import CheckState
 from nomad_exporter.situation.events import CLUSTER_EVENT, VERDICT_KINDS
 from nomad_exporter.web.routes import ROUTES
@@ -116,7 +117,7 @@ def exit_codes() -> Iterator[str]:
 
 def events() -> Iterator[str]:
     kinds = [TRUNCATED, *VERDICT_KINDS.values()]
-    for table in (AgentChange, JobChange, NodeChange):
+    for table in (AgentChange, JobChange, NodeChange, ProblemChange):
         kinds += kinds_in(table)
     return chain([CLUSTER_EVENT], (kind.name for kind in kinds))
 

@@ -53,6 +53,9 @@ class RegionJobs:
     checks_age: float | None = None
     """The seconds since the oldest known result of a service check was read, or None if no result is known."""
 
+    was_read: bool = False
+    """Whether the jobs could be read before an obstacle appeared."""
+
     @property
     def last_known(self) -> JudgedJobs | None:
         """The newest verdicts, even if they are out of date."""

@@ -9,7 +9,7 @@ from nomad_exporter.base.text import truncate
 from nomad_exporter.metrics.family import Family, Samples
 from nomad_exporter.metrics.formats import format_label, format_value
 from nomad_exporter.nomad.job_meta import meta_label
-from nomad_exporter.problems.findings import Finding
+from nomad_exporter.problems.findings import Finding, cause_label
 
 MAX_TEXT_LENGTH = 1000
 """The maximum length of a summary or a remedy. By default, Mimir accepts label values of up to 2,048 bytes."""
@@ -26,14 +26,13 @@ def _label_values(finding: Finding) -> tuple[str, ...]:
     about = problem.about
     node = about.node
     job_key = about.job_key
-    cause = about.job.verdict.cause if about.job else problem.reason
     return (
         *problem.region,
         problem.kind.label,
-        "critical" if finding.is_urgent else "warning",
+        problem.alert_severity,
         "true" if problem.is_confirmed else "false",
         finding.fault,
-        cause or "",
+        cause_label(problem),
         "" if job_key else problem.name,
         about.member,
         about.driver,

@@ -80,4 +80,10 @@ class JudgedNodes:
 
     def with_condition(self, *conditions: NodeCondition) -> list[JudgedNode]:
         """Return the nodes that have one of these conditions."""
-        return [judged for judged in self.nodes if judged.condition in conditions]
+        candidates = self.nodes if NodeCondition.READY in conditions else self._not_ready
+        return [judged for judged in candidates if judged.condition in conditions]
+
+    @cached_property
+    def _not_ready(self) -> tuple[JudgedNode, ...]:
+        # Problems are found more often than nodes change, and nearly all nodes are ready.
+        return tuple(judged for judged in self.nodes if judged.condition is not NodeCondition.READY)

@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from nomad_exporter.base.text import format_count, format_list, truncate
 from nomad_exporter.jobs.judge.causes import describe_trouble
-from nomad_exporter.problems.kinds import NOT_MONITORED, Severity
+from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.recurrence import AGAIN
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.web.status.names import region_name
 
 MAX_NAMES = 3
@@ -54,17 +56,17 @@ def headline(problems: Sequence[Problem], if_fine: str, *, has_several_regions: 
     others = [problem for problem in faults if problem.cause is None and problem.key not in named]
     if others:
         remarks.insert(0, _count_others(others))
-    cause = clause(causes) or _cause_within_job(worst)
+    cause = clause(causes) or cause_within_job(worst)
     return Headline(title(worst, has_several_regions=has_several_regions), cause, remarks)
 
 
 def _count_others(problems: Sequence[Problem]) -> str:
     count = format_count(len(problems), "more problem")
-    critical = sum(problem.severity is Severity.CRITICAL for problem in problems)
+    critical = sum(problem.is_urgent for problem in problems)
     return f"{count} ({critical} critical)" if critical else count
 
 
-def _cause_within_job(problems: Sequence[Problem]) -> str:
+def cause_within_job(problems: Sequence[Problem]) -> str:
     """Return what an allocation shows, such as an exit code, if the ``problems`` are about a single job."""
     judged = problems[0].about.job
     return describe_trouble(judged.verdict.trouble) if judged and len(problems) == 1 else ""
@@ -91,9 +93,10 @@ def title(problems: Sequence[Problem], *, has_several_regions: bool, is_first: b
     subjects = dict.fromkeys((problem.region, problem.name) for problem in problems)
     template = problems[0].kind.value.template(is_plural=len(subjects) > 1, is_first=is_first)
     regions = format_list([region_name(region) for region in dict.fromkeys(region for region, _ in subjects)])
-    return template.format(
+    clause = template.format(
         names=format_list([truncate(name, MAX_NAME_LENGTH) for _, name in subjects], limit=MAX_NAMES),
         count=len(subjects),
         regions=regions,
         place=f" in {regions}" if has_several_regions else "",
     )
+    return clause + AGAIN if all(problem.returns for problem in problems) else clause

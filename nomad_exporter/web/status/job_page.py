@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_list
 from nomad_exporter.jobs.events import about_job
@@ -15,16 +16,17 @@ from nomad_exporter.jobs.judge.texts import describe_queued, format_time, join_f
 from nomad_exporter.jobs.judge.verdict import JudgedJob
 from nomad_exporter.jobs.read.check_results import GroupChecks
 from nomad_exporter.jobs.read.model import Group, Job, JobKind, Runs, Schedule
-from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.situation.situation import situation_without_clients
+from nomad_exporter.problems.selection import with_causes_and_effects
+from nomad_exporter.problems.traits import Area
 from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.job_counts import count_check_results, list_numbers
 from nomad_exporter.web.status.jobs import JobRow, ListedJob, job_row
 from nomad_exporter.web.status.names import Names, region_name
-from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, with_causes_and_effects
+from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
-from nomad_exporter.web.status.tiles import Area, areas_of
 from nomad_exporter.web.status.times import age_text
 
 MAX_GROUPS = 100
@@ -56,9 +58,11 @@ class JobPage:
     """The content of the page of a job."""
 
     row: JobRow
+    tone: Tone | None
     problems: ProblemList
     """The problems of the job with their causes, and those of all jobs of its region."""
     notices: ProblemList
+    ended: EndedList
     groups: Sequence[GroupRow]
     omitted_groups: int
     deployment: str
@@ -67,26 +71,34 @@ class JobPage:
     changes: Sequence[ChangeRow]
 
 
-def build_job_page(site: Site, listed: ListedJob, now: Instant) -> JobPage:
-    """Build the page of a job."""
+def build_job_page(
+    site: Site, listed: ListedJob, now: Instant, *, has_several_regions: bool, has_all_rows: bool
+) -> JobPage:
+    """Build the page of a job. ``has_all_rows`` lists more of its ended problems."""
     judged = listed.judged
     job = judged.job
-    situation = situation_without_clients(site, now)
+    record = site.record(now)
 
     def is_about_job(problem: Problem) -> bool:
-        is_about_all_jobs = not problem.name and Area.JOBS in areas_of(problem)
+        if problem.kind is Kind.PROBLEMS_UNKNOWN:
+            return problem.region.cluster == listed.region.cluster
+        is_about_all_jobs = not problem.name and Area.JOBS in problem.areas
         return problem.region == listed.region and (problem.about.job_key == job.key or is_about_all_jobs)
 
-    problems = with_causes_and_effects(find_problems(situation), is_about_job)
+    problems = with_causes_and_effects(record.problems, is_about_job)
     own_problems = [problem for problem in problems if problem.about.job_key in (None, job.key)]
-    faults, notices = faults_and_notices(own_problems, situation, has_all_rows=False)
+    ended = [each for each in record.ended if is_about_job(each.problem)]
+    options = {"has_several_regions": has_several_regions, "has_all_rows": has_all_rows}
+    faults, notices = faults_and_notices(own_problems, now, **options)
     entity = about_job(listed.region, job.key)
     events = [dated for dated in site.recent_events() if entity in dated.event.entities]
     checks = {group.name: group for group in judged.checks.groups}
     return JobPage(
-        row=job_row(listed, situation.fleet_state, now),
+        row=job_row(listed, site.fleet_state(), now),
+        tone=tone_with_problems(listed.status.tone, [each for each in own_problems if each.about.job_key]),
         problems=faults,
         notices=notices,
+        ended=list_ended(ended, now, **options),
         groups=[_group_row(job, group, checks.get(group.name)) for group in job.groups[:MAX_GROUPS]],
         omitted_groups=len(job.groups[MAX_GROUPS:]),
         deployment=_describe_deployment(judged),

@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from nomad_exporter.problems.find import find_problems
+from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.selection import with_causes_and_effects
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.web.site import Site
+from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.facts import machine_facts
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.matching import fold
 from nomad_exporter.web.status.names import Names
-from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, with_causes_and_effects
+from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_with_problems
 from nomad_exporter.web.status.recent_changes import ChangeRow, recent_changes
 from nomad_exporter.web.status.rows import MachineRow, machine_row
 
@@ -23,8 +26,10 @@ class MachinePage:
     """The content of the page of a machine."""
 
     row: MachineRow
+    tone: Tone | None
     problems: ProblemList
     notices: ProblemList
+    ended: EndedList
     facts: Mapping[str, str]
     changes: Sequence[ChangeRow]
 
@@ -55,19 +60,26 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
     now = situation.now
 
     def is_about_machine(problem: Problem) -> bool:
+        if problem.kind is Kind.PROBLEMS_UNKNOWN:
+            return problem.region.cluster == machine.region.cluster
         if problem.about.node:
             return machine.node is not None and problem.about.node.id == machine.node.judged.node.id
         is_about_agent = machine.agent is not None and problem.about.job_key is None
         return is_about_agent and (problem.region.cluster, problem.name) == (machine.region.cluster, machine.name)
 
-    problems = with_causes_and_effects(find_problems(situation), is_about_machine)
-    faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
+    record = site.record(now)
+    problems = with_causes_and_effects(record.problems, is_about_machine)
+    ended = [each for each in record.ended if any(map(is_about_machine, each.problem.with_causes()))]
+    options = {"has_several_regions": situation.has_several_regions, "has_all_rows": has_all_rows}
+    faults, notices = faults_and_notices(problems, now, **options)
     names = Names(entry.snapshot for entry in site.store.entries())
     keys = [(machine.region.cluster, name) for name in machine.names]
     return MachinePage(
         row=machine_row(machine, situation),
+        tone=tone_with_problems(machine.status.tone, list(filter(is_about_machine, problems))),
         problems=faults,
         notices=notices,
+        ended=list_ended(ended, now, **options),
         facts=machine_facts(site, machine, now),
         changes=recent_changes(site.recent_events(), keys, names, now),
     )

@@ -6,14 +6,19 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from nomad_exporter.agents.judge.evaluate import AgentState, Evaluation
-from nomad_exporter.agents.judge.tone import Tone
+from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.nomad.models import Role
-from nomad_exporter.problems.find import find_problems
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.of_agents import are_all_agents_dead
+from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.record import Record
+from nomad_exporter.problems.selection import IsSelected, only
 from nomad_exporter.situation.situation import Situation, with_roles
+from nomad_exporter.web.status.ended_problems import EndedList, list_ended
 from nomad_exporter.web.status.headline import Headline, headline
 from nomad_exporter.web.status.job_counts import describe_jobs
-from nomad_exporter.web.status.jobs import JobRow, find_jobs, job_row
+from nomad_exporter.web.status.jobs import JobRow, ListedJob, find_jobs, job_row
 from nomad_exporter.web.status.machines import Machine, find_machines
 from nomad_exporter.web.status.problem_groups import ProblemList, faults_and_notices, tone_of_worst
 from nomad_exporter.web.status.rows import ClusterRow, MachineRow, cluster_rows, machine_row
@@ -21,6 +26,8 @@ from nomad_exporter.web.status.tiles import Tile, build_tiles
 
 MAX_ROWS = 15
 """How many jobs get a row, and how many clients. Every server has a row."""
+
+_JUST_CHANGED = "Something has just gone wrong, and the list of problems does not have it yet"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +41,7 @@ class Overview:
 
     problems: ProblemList
     notices: ProblemList
+    ended: EndedList
     clusters: Sequence[ClusterRow]
 
     job_numbers: Mapping[RegionKey, str]
@@ -58,13 +66,16 @@ class Overview:
 
 def build_overview(
     situation: Situation,
+    record: Record,
     states: Collection[AgentState] = (),
     roles: frozenset[Role] = frozenset(),
     *,
+    cluster_names: Collection[str] = (),
     has_all_rows: bool = False,
 ) -> Overview:
-    """Build the page about a situation.
+    """Build the page about a situation, with those problems of the ``record`` that concern the situation.
 
+    ``cluster_names`` are the clusters to which the situation is limited, if it is.
     If ``roles`` are given, the other machines and the problems of their agents are left out. If ``states`` are given,
     only machines whose agents are in these states get a row. ``has_all_rows`` lists all machines, and more problems.
     """
@@ -76,19 +87,32 @@ def build_overview(
     selected = [machine for machine in machines if not states or (machine.agent and machine.agent.state in states)]
     is_whole = not roles and situation.node_ids is None
 
-    problems = find_problems(situation)
-    faults, notices = faults_and_notices(problems, situation, has_all_rows=has_all_rows)
+    is_on_page = _select_problems(situation, machines, cluster_names, has_roles=bool(roles))
+    problems = only(record.problems, is_on_page)
+    ended = [each for each in record.ended if is_on_page(each.problem)]
+    has_several_regions = situation.has_several_regions
+    faults, notices = faults_and_notices(
+        problems, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows
+    )
     clusters = cluster_rows(situation)
     jobs = find_jobs(situation.jobs)
     has_measurement = bool(clusters or situation.agents_in_service)
+
+    tone = tone_of_worst(problems) or (Tone.OK if has_measurement else Tone.UNKNOWN)
+    if_fine = _describe_fine(clusters, machines)
+    if are_all_agents_dead(situation):
+        tone = Tone.BAD
+    if not faults.groups and _has_faulty_row(clusters, machines, jobs):
+        # The rows are newer than the record, usually by up to a second.
+        tone = worst_tone([tone, Tone.UNKNOWN]) or tone
+        if_fine = _JUST_CHANGED
     return Overview(
-        tone=tone_of_worst(problems) or (Tone.OK if has_measurement else Tone.UNKNOWN),
-        headline=headline(
-            problems, _describe_fine(clusters, machines), has_several_regions=situation.has_several_regions
-        ),
+        tone=tone,
+        headline=headline(problems, if_fine, has_several_regions=has_several_regions),
         tiles=build_tiles(situation, problems, machines, jobs) if is_whole else (),
         problems=faults,
         notices=notices,
+        ended=list_ended(ended, situation.now, has_several_regions=has_several_regions, has_all_rows=has_all_rows),
         clusters=clusters,
         job_numbers={entry.region: describe_jobs(entry) for entry in situation.jobs},
         job_count=len(jobs),
@@ -98,6 +122,38 @@ def build_overview(
         machine_count=len(selected),
         machine_rows=[machine_row(machine, situation) for machine in (selected if has_all_rows else _first(selected))],
     )
+
+
+def _select_problems(
+    situation: Situation, machines: Sequence[Machine], cluster_names: Collection[str], *, has_roles: bool
+) -> IsSelected:
+    """Return the test for whether a problem belongs on the page about a situation and its ``machines``."""
+    is_about_regions = situation.node_ids is None
+    if is_about_regions and not has_roles:
+        return lambda problem: not cluster_names or problem.region.cluster in cluster_names
+    agents = {machine.agent.snapshot.agent.key for machine in machines if machine.agent}
+    own_clusters = {cluster for cluster, _ in agents}
+
+    def is_on_page(problem: Problem) -> bool:
+        cluster = problem.region.cluster
+        if problem.name and not problem.about.node and not problem.about.job_key:
+            return (cluster, problem.name) in agents
+        if is_about_regions:
+            return not cluster_names or cluster in cluster_names
+        if problem.about.node:
+            return problem.about.node.id in (situation.node_ids or ())
+        # The setup of the exporter concerns no area in particular, and so concerns every agent.
+        return cluster in own_clusters and (problem.kind is Kind.PROBLEMS_UNKNOWN or not problem.areas)
+
+    return is_on_page
+
+
+def _has_faulty_row(clusters: Sequence[ClusterRow], machines: Sequence[Machine], jobs: Sequence[ListedJob]) -> bool:
+    """Return whether a cluster, a machine or a job is not well. The worst of each list comes first."""
+    tones: list[Tone | None] = [row.tone for row in clusters[:1]]
+    tones += [machine.status.tone for machine in machines[:1]]
+    tones += [job.status.tone for job in jobs[:1]]
+    return any(tone not in (Tone.OK, None) for tone in tones)
 
 
 def _reported_roles(machine: Machine) -> frozenset[Role]:

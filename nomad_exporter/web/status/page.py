@@ -61,7 +61,9 @@ def _first_page(frame: Frame, site: Site, clusters: Collection[str]) -> Response
     roles = enum_parameter(Role, "role", request.query_params)
     has_all_rows = "all" in request.query_params
     situation = _selected_situation(site, request, clusters, now)
-    overview = build_overview(situation, states, roles, has_all_rows=has_all_rows)
+    overview = build_overview(
+        situation, site.record(now), states, roles, cluster_names=clusters, has_all_rows=has_all_rows
+    )
 
     named_agents = set()
     if request.query_params.get("agent"):
@@ -104,7 +106,13 @@ def _job_page(frame: Frame, site: Site, clusters: Collection[str], selection: Jo
     jobs = find_jobs(regions)
     found = _jobs_named(jobs, selection)
     if len(found) == 1:
-        job_page = build_job_page(site, found[0], frame.now)
+        job_page = build_job_page(
+            site,
+            found[0],
+            frame.now,
+            has_several_regions=frame.links.has_several_regions,
+            has_all_rows="all" in frame.links.request.query_params,
+        )
         if accepts_html(frame.links.request):
             return frame.render("job.html", page=job_page)
         return render_job_text(job_page)

@@ -13,6 +13,7 @@ from nomad_exporter.http_server.http import Response
 from nomad_exporter.nomad.agent import RegionKey, unique_name
 from nomad_exporter.reports.lines import report_lines, to_plain_text
 from nomad_exporter.reports.report import worst_first
+from nomad_exporter.web.status.ended_problems import EndedList
 from nomad_exporter.web.status.job_page import JobPage
 from nomad_exporter.web.status.overview import Overview
 from nomad_exporter.web.status.problem_groups import ProblemGroup, ProblemList
@@ -49,6 +50,7 @@ def render_text(
         _problems_section("Notices:", overview.notices),
         report_lines(Question.READY, worst_first(reports)),
         _section(LEGEND, _strip_lines(overview, shared_names)),
+        _ended_section(overview.ended),
         _section("Recent changes:", map(_change_line, changes)),
         _section("Values:", _fact_lines(overview, facts)),
     ]
@@ -62,11 +64,12 @@ def render_job_text(page: JobPage) -> Response:
     if page.deployment:
         values["Deployment"] = page.deployment
     sections = [
-        [_status_line(job.status.tone, f"{job.name}: {job.status.text}: {job.summary}")],
+        [_status_line(page.tone, f"{job.name}: {job.status.text}: {job.summary}")],
         _problems_section("Problems:", page.problems),
         _problems_section("Notices:", page.notices),
         _section("Values:", _value_lines(values)),
         _section(LEGEND, [_strip_line(job.name, job.status.text, page.row.strip)]),
+        _ended_section(page.ended),
         _section("Recent changes:", map(_change_line, page.changes)),
     ]
     return _join(sections)
@@ -134,6 +137,15 @@ def _group_lines(group: ProblemGroup) -> Iterator[str]:
         yield f"  {group.omitted} more"
     if group.advice:
         yield f"  Remedy: {group.advice}"
+
+
+def _ended_section(ended: EndedList) -> list[str]:
+    lines = []
+    for row in ended.rows:
+        lines += [f"{row.at.time} {row.title} ({row.duration})", f"  {row.details}"]
+    if ended.omitted:
+        lines.append(f"{ended.omitted} more not listed")
+    return _section("Ended problems:", lines)
 
 
 def _voters_by_cluster(overview: Overview) -> Mapping[RegionKey, Sequence[MachineRow]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone, worst_tone
 from nomad_exporter.base.clock import Instant
-from nomad_exporter.problems.kinds import Kind, Severity
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem
-from nomad_exporter.situation.situation import Situation
+from nomad_exporter.problems.traits import Severity
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.names import region_name
 from nomad_exporter.web.status.times import duration_text
@@ -53,6 +53,9 @@ class ProblemGroup:
 
     title: str
     severity: Severity
+    alert_severity: Severity
+    """The word that the HTML shows. The text shows ``severity``, which matches its line ``Status:``."""
+
     reason: str
     """An entry of ``/reasons``, or empty."""
 
@@ -108,6 +111,8 @@ class _Key(NamedTuple):
 
     kind: Kind
     severity: Severity
+    alert_severity: Severity
+    is_recurring: bool
     reason: str
     advice: str
     cause: _Key | None
@@ -118,13 +123,18 @@ def tone_of_worst(problems: Sequence[Problem]) -> Tone | None:
     return TONES.get(problems[0].severity) if problems else None
 
 
+def tone_with_problems(tone: Tone | None, problems: Sequence[Problem]) -> Tone | None:
+    """Return the tone of a job or a machine. If that is no fault, return the tone of its worst problem instead."""
+    if tone in (Tone.BAD, Tone.WARN):
+        return tone
+    return tone_of_worst(problems) or tone
+
+
 def faults_and_notices(
-    problems: Sequence[Problem], situation: Situation, *, has_all_rows: bool
+    problems: Sequence[Problem], now: Instant, *, has_several_regions: bool, has_all_rows: bool
 ) -> tuple[ProblemList, ProblemList]:
-    """Arrange some problems of a situation in two lists: the notices in the second, and all others in the first."""
-    as_list = partial(
-        arrange, now=situation.now, has_several_regions=situation.has_several_regions, has_all_rows=has_all_rows
-    )
+    """Arrange some problems in two lists: the notices in the second, and all others in the first."""
+    as_list = partial(arrange, now=now, has_several_regions=has_several_regions, has_all_rows=has_all_rows)
     faults = [problem for problem in problems if problem.severity is not Severity.NOTICE]
     notices = [problem for problem in problems if problem.severity is Severity.NOTICE]
     return as_list(faults), as_list(notices)
@@ -150,6 +160,7 @@ def arrange(
             group = ProblemGroup(
                 title=title(members[key], has_several_regions=has_several_regions),
                 severity=key.severity,
+                alert_severity=key.alert_severity,
                 reason=key.reason,
                 advice="" if has_advice_of_cause else key.advice,
                 depth=depth,
@@ -161,17 +172,11 @@ def arrange(
     return ProblemList(groups, omitted=len(problems) - in_groups)
 
 
-def with_causes_and_effects(problems: Sequence[Problem], is_selected: Callable[[Problem], bool]) -> list[Problem]:
-    """Return the selected ``problems`` together with their causes and their effects, in the same order."""
-    related = [problem for problem in problems if any(map(is_selected, problem.with_causes()))]
-    keys = {each.key for problem in related for each in problem.with_causes()}
-    return [problem for problem in problems if problem.key in keys]
-
-
 def _key(problem: Problem) -> _Key:
     advice = problem.remedy.advice if problem.remedy else ""
     cause = _key(problem.cause) if problem.cause else None
-    return _Key(problem.kind, problem.severity, str(problem.reason or ""), advice, cause)
+    reason = str(problem.reason or "")
+    return _Key(problem.kind, problem.severity, problem.alert_severity, problem.returns > 0, reason, advice, cause)
 
 
 def _root(key: _Key) -> _Key:

@@ -1,36 +1,24 @@
-"""The table "Recent changes": the newest episodes, in words."""
+"""The table "Recent changes": the newest events that no problem stands for, in words."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from nomad_exporter.agents.events import ChangedMember, NewLeader
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.base.text import format_count, format_list, shorten
 from nomad_exporter.events.event import DatedEvent, Event
 from nomad_exporter.nomad.agent import AgentKey
-from nomad_exporter.web.status.episodes import (
-    Episode,
-    LeaderChange,
-    LoneEvent,
-    MemberChange,
-    NotReady,
-    Outage,
-    ReadyAgain,
-    Recovery,
-    Restart,
-    StatusChange,
-    build_episodes,
-)
-from nomad_exporter.web.status.names import Names, cluster_name
-from nomad_exporter.web.status.times import Moment, moment, span_text
+from nomad_exporter.web.status.names import Names
+from nomad_exporter.web.status.times import Moment, moment
 
 MAX_CHANGES = 12
 """The maximum number of rows of rare events. Frequent events, such as those of jobs, get as many rows again."""
 
 MERGE_SECONDS = 5.0
-"""The time within which episodes of several agents or jobs share one row if they read the same."""
+"""The time within which events of several agents or jobs share one row if they read the same."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +32,7 @@ class ChangeRow:
 
 
 class _Wording(NamedTuple):
-    """An episode in words."""
+    """An event in words."""
 
     subject: str
     message: str
@@ -78,7 +66,7 @@ def recent_changes(
 
 
 def _newest_rows(events: Iterable[DatedEvent], names: Names) -> list[_MergedRow]:
-    return _merge(build_episodes(events, names), names)[-MAX_CHANGES:]
+    return _merge(_describe_all(events, names))[-MAX_CHANGES:]
 
 
 def _is_about(event: Event, agents: Collection[AgentKey]) -> bool:
@@ -86,61 +74,44 @@ def _is_about(event: Event, agents: Collection[AgentKey]) -> bool:
     return any(entity.agent in agents for entity in event.entities)
 
 
-def _merge(episodes: Iterable[Episode], names: Names) -> list[_MergedRow]:
-    """Return a row for each episode, except that episodes share a row if they differ only in their subject."""
+def _merge(wordings: Iterable[tuple[Instant, _Wording]]) -> list[_MergedRow]:
+    """Return a row for each event, except that events share a row if they differ only in their subject."""
     rows = []
     newest_rows: dict[tuple[str, str], _MergedRow] = {}
-    for episode in episodes:
-        subject, message, details = _describe(episode, names)
+    for at, (subject, message, details) in wordings:
         row = newest_rows.get((message, details))
-        if row and episode.at.since(row.at) < MERGE_SECONDS:
+        if row and at.since(row.at) < MERGE_SECONDS:
             row.subjects.add(subject)
         else:
-            row = _MergedRow(episode.at, {subject}, message, details)
+            row = _MergedRow(at, {subject}, message, details)
             newest_rows[message, details] = row
             rows.append(row)
     return rows
 
 
-def _describe(episode: Episode, names: Names) -> _Wording:
-    match episode:
-        case Outage(agent=agent, is_total=True):
-            return _Wording(names.agent_name(agent), "stopped responding", episode.detail)
-        case Outage(agent=agent):
-            return _Wording(names.agent_name(agent), f"failed a poll of {episode.source}", episode.detail)
-        case Recovery(outage=outage):
-            return _Wording(names.agent_name(outage.agent), _recovery_message(episode), outage.detail)
-        case NotReady(agent=agent):
-            return _Wording(names.agent_name(agent), "not ready", episode.verdict.message)
-        case ReadyAgain(problem=problem):
-            duration = span_text(episode.at.since(problem.at))
-            return _Wording(names.agent_name(problem.agent), f"ready again after {duration}", problem.verdict.message)
-        case Restart(agent=agent):
-            return _Wording(names.agent_name(agent), "restarted")
-        case LeaderChange():
-            return _Wording(episode.cluster, f"leader changed from {episode.old_leader} to {episode.new_leader}")
-        case MemberChange(member=member):
-            return _Wording(member.name, f"{member.outcome} in gossip")
-        case StatusChange(region=region):
-            return _Wording(cluster_name(region.cluster, region.name), _status_message(episode), episode.event.summary)
-        case LoneEvent():
-            return _describe_event(episode.event, names)
-
-
-def _recovery_message(recovery: Recovery) -> str:
-    duration = span_text(recovery.at.since(recovery.outage.at))
-    if recovery.has_restarted:
-        return f"restarted, away for {duration}"
-    if recovery.outage.is_total:
-        return f"responds again, away for {duration}"
-    return f"answers all polls again after {duration}"
-
-
-def _status_message(change: StatusChange) -> str:
-    message = change.event.kind.message
-    if change.worse_since is None:
-        return message
-    return f"{message} after {span_text(change.at.since(change.worse_since))}"
+def _describe_all(events: Iterable[DatedEvent], names: Names) -> Iterator[tuple[Instant, _Wording]]:
+    """Yield the events in words. Every server reports the same new leader or member, so only the first one counts."""
+    newest_reports: dict[tuple[str, str], str] = {}
+    for at, event in events:
+        reporter = None if event.combined else event.about.agent
+        match event.payload:
+            case NewLeader(old_address, new_address) if reporter:
+                cluster = names.cluster_of(reporter) or names.agent_name(reporter)
+                report = names.server_name(reporter, new_address)
+                wording = _Wording(
+                    cluster, f"leader changed from {names.server_name(reporter, old_address)} to {report}"
+                )
+            case ChangedMember(name, report) if reporter:
+                if names.is_monitored(reporter, name):  # The server's own polls are better evidence than gossip.
+                    continue
+                wording = _Wording(name, f"{report} in gossip")
+            case _:
+                yield at, _describe_event(event, names)
+                continue
+        about = (names.cluster_of(reporter), wording.subject)
+        if newest_reports.get(about) != report:
+            newest_reports[about] = report
+            yield at, wording
 
 
 def _describe_event(event: Event, names: Names) -> _Wording:

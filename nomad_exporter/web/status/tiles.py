@@ -3,47 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from enum import Enum
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNodes
-from nomad_exporter.nomad.models import Role
-from nomad_exporter.problems.kinds import NOT_MONITORED, Kind, Severity
+from nomad_exporter.problems.kinds import NOT_MONITORED
 from nomad_exporter.problems.problem import Problem
+from nomad_exporter.problems.traits import Area, Severity
 from nomad_exporter.situation.situation import Situation
 from nomad_exporter.situation.statuses import Status
 from nomad_exporter.web.status.headline import title
 from nomad_exporter.web.status.jobs import ListedJob
 from nomad_exporter.web.status.machines import Machine
 from nomad_exporter.web.status.problem_groups import tone_of_worst
-
-
-class Area(Enum):
-    """What a tile counts. The value is the role of these machines."""
-
-    SERVERS = Role.SERVER
-    CLIENTS = Role.CLIENT
-    JOBS = None
-
-
-_AREAS_OF_KINDS: Mapping[Kind, Sequence[Area]] = {
-    Kind.NOT_DISCOVERED: tuple(Area),
-    Kind.DISCOVERY_FAILING: (Area.SERVERS, Area.CLIENTS),
-    Kind.AGENTS_REFUSED: (Area.SERVERS, Area.CLIENTS),
-    Kind.NODE_ID_SHARED: (Area.CLIENTS,),
-    Kind.NODES_UNREAD: (Area.CLIENTS,),
-    Kind.NODES_NOT_MONITORED: (Area.CLIENTS,),
-    Kind.SCHEDULING_STALLED: (Area.JOBS,),
-    Kind.JOBS_UNREAD: (Area.JOBS,),
-    Kind.JOBS_INCOMPLETE: (Area.JOBS,),
-    Kind.JOBS_NOT_MONITORED: (Area.JOBS,),
-    Kind.CHECKS_UNKNOWN: (Area.JOBS,),
-    Kind.CHECKS_NOT_MONITORED: (Area.JOBS,),
-}
-"""The areas of the problems of a whole region. Any other problem of a whole region concerns its servers."""
 
 
 class Count(NamedTuple):
@@ -87,15 +61,6 @@ def count_statuses(members: Iterable[Machine | ListedJob]) -> list[Count]:
     return sorted(counts, key=lambda count: count.status.rank)
 
 
-def areas_of(problem: Problem) -> Sequence[Area]:
-    """Return whether a problem concerns servers, clients or jobs."""
-    if problem.about.job_key:
-        return (Area.JOBS,)
-    if problem.about.node or problem.about.is_only_client:
-        return (Area.CLIENTS,)
-    return _AREAS_OF_KINDS.get(problem.kind, (Area.SERVERS,))
-
-
 def build_tiles(
     situation: Situation, problems: Sequence[Problem], machines: Sequence[Machine], jobs: Sequence[ListedJob]
 ) -> list[Tile]:
@@ -111,7 +76,7 @@ def build_tiles(
     tiles = []
     for area in Area:
         members = jobs if area is Area.JOBS else [machine for machine in machines if area.value in machine.roles]
-        own_problems = [problem for problem in shown if area in areas_of(problem)]
+        own_problems = [problem for problem in shown if area in problem.areas]
         tiles.append(_build_tile(area, count_statuses(members), own_problems, situation, has_list=has_list[area]))
     return tiles
 

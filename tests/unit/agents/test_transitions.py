@@ -17,7 +17,6 @@ from nomad_exporter.agents.events import (
     MEMBER_KINDS,
     AgentChange,
     ChangedMember,
-    FailedSource,
     NewLeader,
     poll_event,
 )
@@ -59,7 +58,7 @@ def all_changes(*readings: Reading[Any]) -> list[list[Event]]:
 def failed(source: Source[Any], failure: Failure) -> Event:
     fields = {"source": source.name, "reason": failure.reason, "detail": failure.detail}
     fields["remedy"] = failure_remedy(failure)
-    return poll_event(AGENT, AgentChange.POLL_FAILED, fields, payload=FailedSource(source.name, failure))
+    return poll_event(AGENT, AgentChange.POLL_FAILED, fields)
 
 
 SELF_ANSWERED = reading(SELF, self_answer(Role.SERVER, version="2.0.5"))

@@ -10,10 +10,9 @@ from nomad_exporter.jobs.read.model import DeploymentStatus, Ending, Group, Outc
 from nomad_exporter.jobs.read.troubles import Cause, Origin, Trouble
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.find import find_problems
-from nomad_exporter.problems.findings import to_findings
 from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import About, Since
-from nomad_exporter.problems.sightings import Sightings
+from nomad_exporter.problems.record import first_record, next_step
 from nomad_exporter.situation.region_nodes import NodesGap
 from tests.support.fleets import AT
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
@@ -48,6 +47,11 @@ def stranded(name, node_name="c1", running=0):
     return queued(name, PlacementReason.CONSTRAINT, lost_with(node_name), running=running)
 
 
+def findings_at(now, problems, before=None):
+    """Return the findings after a step that has found these problems."""
+    return next_step(before or first_record(now), problems, now).record.findings
+
+
 def outline(findings):
     return {finding.problem.name: (finding.fault, finding.problem.is_confirmed) for finding in findings}
 
@@ -80,7 +84,7 @@ def test_silent_client_only_follows_its_node():
     silent = replace(lost_node, kind=Kind.CLIENT_SILENT, about=About(), is_confirmed=None, cause=lost_node)
     silent = replace(silent, since=Since(NOW.wall - 220))
 
-    findings = to_findings([lost_node, silent, replace(silent, name="c2", cause=None)], Sightings(), NOW)
+    findings = findings_at(NOW, [lost_node, silent, replace(silent, name="c2", cause=None)])
 
     assert [finding.problem.is_confirmed for finding in findings] == [False, False, True]
 
@@ -154,15 +158,16 @@ def test_job_is_the_effect_only_of_a_driver_that_it_uses():
 
 def test_problem_without_a_start_is_dated_by_its_first_sighting():
     problems = problems_of(nodes={REGION: judged(with_docker_down("c1"))})
-    sightings = Sightings()
+    record = first_record(NOW)
 
-    def is_confirmed_at(seconds):
-        [finding] = to_findings(problems, sightings, NOW + seconds)
-        return finding.problem.is_confirmed
+    def confirmed_at(seconds, found=problems):
+        nonlocal record
+        record = next_step(record, found, NOW + seconds).record
+        return [problem.is_confirmed for problem in record.problems]
 
-    assert [is_confirmed_at(seconds) for seconds in (0, 200, 215)] == [False, False, True]
-    assert to_findings([], sightings, NOW + 230) == []
-    assert not is_confirmed_at(245)
+    assert [confirmed_at(seconds) for seconds in (0, 200, 215)] == [[False], [False], [True]]
+    assert confirmed_at(230, found=[]) == []
+    assert confirmed_at(400) == [False]
 
 
 @pytest.mark.parametrize(("seconds", "is_confirmed"), [(0, False), (300, True)])
@@ -189,7 +194,7 @@ def test_dead_server_is_confirmed_with_its_effect_after_the_time_of_a_reboot():
     dead = replace(server, since=server.since._replace(time=AT.wall))
 
     def confirmed_at(seconds):
-        findings = to_findings([*effects, dead], Sightings(), AT + seconds)
+        findings = findings_at(AT + seconds, [*effects, dead])
         return [finding.problem.is_confirmed for finding in findings]
 
     assert (confirmed_at(200), confirmed_at(215)) == ([False, False], [True, True])
@@ -202,7 +207,7 @@ def test_only_critical_jobs_are_urgent_and_muted_jobs_have_no_series():
 
     findings = findings_of(jobs=[jobs])
 
-    assert [(finding.problem.name, finding.is_urgent) for finding in findings] == [
+    assert [(finding.problem.name, finding.problem.is_urgent) for finding in findings] == [
         ("shop/pay", True),
         ("shop/web", False),
     ]
@@ -230,7 +235,7 @@ def test_named_critical_job_must_run(job, details):
     [finding] = findings_of(jobs=[lasting(job, critical=("shop/pay",))])
 
     assert finding.summary == f"The critical job shop/pay does not run in default/global: {details}"
-    assert finding.is_urgent
+    assert finding.problem.is_urgent
     assert findings_of(jobs=[lasting(job, critical=("shop/p*",))]) == []
 
 
@@ -240,12 +245,11 @@ def test_named_critical_job_must_run(job, details):
 @pytest.mark.parametrize(("seconds", "is_confirmed"), [(30, False), (60, True)])
 def test_critical_job_stays_as_it_was_last_seen(job, seconds, is_confirmed):
     last = lasting(job, seconds=0, critical=("shop/pay",))
-    sightings = Sightings()
-    to_findings(problems_of(jobs=[last]), sightings, NOW)
+    record = next_step(first_record(NOW), problems_of(jobs=[last]), NOW).record
     outdated = replace(gap(GapReason.OUTDATED), outdated=last.known, age=3600.0 - seconds)
     later = replace(situation_of(jobs=[outdated]), now=NOW + 3600)
 
-    findings = to_findings(find_problems(later), sightings, later.now)
+    findings = findings_at(later.now, find_problems(later), before=record)
 
     assert outline(findings)["shop/pay"] == ("job", is_confirmed)
 

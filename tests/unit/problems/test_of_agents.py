@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from nomad_exporter.agents.judge.reasons import VERDICT_REASONS, VerdictReason
 from nomad_exporter.nomad.failures import FAILURE_REASONS, FailureReason
 from nomad_exporter.nomad.sources import AUTOPILOT, HEALTH, MEMBERS, SELF
-from nomad_exporter.problems.find import find_problems
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.of_agents import problems_of_agents
 from nomad_exporter.problems.problem import Since
 from nomad_exporter.situation.situation import situation_of_agents
 from tests.support.pages import NOW, failed, recorded, site_of, store_of
@@ -23,7 +23,7 @@ DEAD = [failed(HEALTH)] * 3
 def problems(*readings):
     """Return the problems of an agent with these readings, five seconds later."""
     store = store_of(*readings)
-    return find_problems(situation_of_agents(site_of(store), store.entries(), NOW + 5.0))
+    return list(problems_of_agents(situation_of_agents(site_of(store), store.entries(), NOW + 5.0)))
 
 
 def test_healthy_agent_has_no_problem():
@@ -52,7 +52,7 @@ def test_client_that_answers_only_health_is_silent_since_its_last_other_answer()
     no_answer = failed(SELF, FailureReason.RESET, "closed")
     store = store_of(*CLIENT, replace(no_answer, began=later), replace(CLIENT[0], began=later))
 
-    [problem] = find_problems(situation_of_agents(site_of(store), store.entries(), later))
+    [problem] = problems_of_agents(situation_of_agents(site_of(store), store.entries(), later))
 
     assert (problem.kind, problem.since) == (Kind.CLIENT_SILENT, Since(NOW.wall))
 

@@ -60,11 +60,10 @@ def test_maintenance_is_a_fault_only_if_long_and_large(ready, seconds, severity)
     nodes = judged(*in_maintenance, *(node(f"c{number}") for number in range(ready)), ago=seconds)
 
     problems = problems_of(nodes={REGION: nodes})
-    [of_one_node] = problems_of(nodes={REGION: nodes}, node_ids={"id-a"})
 
     assert [problem.severity for problem in problems] == [severity, severity]
     assert problems[0].message.endswith("for over two hours.") is (severity == "warning")
-    assert of_one_node.severity == "notice"
+    assert [problem.is_confirmed for problem in problems] == [severity == "warning"] * 2
 
 
 def test_unread_list_has_the_failure_of_its_read():

@@ -80,7 +80,6 @@ def test_line_has_labels_and_numbers() -> None:
         "unknown": "0",
         "quorum_size": "2",
     }
-    assert event.summary == "0 of 3 voters healthy"
 
 
 @pytest.mark.parametrize(
@@ -138,7 +137,9 @@ def test_cluster_of_one_or_two_voters_does_not_warn(voters: int) -> None:
     lost = {name: dead(each) for name, each in fleet.items()}
 
     assert events_of(fleet) == events_of(expecting(voters, fleet)) == []
-    assert [event.kind for event in events_of(lost, fleet)][1:] == [EventKind("cluster_state", "quorum recovered")]
+    assert [event.kind for event in events_of(lost, fleet)][1:] == [
+        EventKind("cluster_state", "quorum recovered", is_listed=False)
+    ]
     unknown = {name: after_poll(each, HEALTH, UNRESOLVED) for name, each in fleet.items()}
     levels = {event.kind.level for event in events_of(unknown, fleet) if event.log_fields()["state"] == "no_tolerance"}
     assert levels == {logging.INFO}
@@ -155,7 +156,6 @@ def test_conflict_names_the_servers_and_the_key() -> None:
     assert event.kind.message == "clusters conflict"
     assert (event.log_fields()["agents"], event.log_fields()["names"]) == ("6", "s1,s2,s3,x7,x8,…")
     assert "set the key cluster" in event.log_fields()["remedy"]
-    assert event.summary == "servers s1,s2,s3,x7,x8,…"
 
 
 def test_removed_cluster_is_forgotten() -> None:

@@ -145,7 +145,7 @@ def test_lines_that_wait_are_written_at_the_stop(
 
 def test_flushed_events_have_the_time_of_the_flush(watch: Watch, fleet: Watched) -> None:
     for agent in AGENTS:
-        watch.log_changes([failed(agent)])
+        watch.log_changes([poll_event(agent, AgentChange.RESTARTED)])
     fleet.log.flush()
 
     assert fleet.log.recent_events()[-1].at == fleet.now

@@ -11,7 +11,8 @@ from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
-from nomad_exporter.problems.kinds import OUTAGES, Kind, Severity
+from nomad_exporter.problems.kinds import OUTAGES, Kind
+from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
 from tools.dashboards.panels.tables import AllClear, Hidden, Label, Sentences, Value, table
 from tools.dashboards.queries import AGENT, CLUSTER, JOB, Parts, one_of, with_copy, with_job_path, with_label

@@ -19,6 +19,7 @@ from nomad_exporter.web.status.headline import headline, title
 from nomad_exporter.web.status.overview import build_overview
 from tests.support.fleets import client, cluster, dead, leaderless
 from tests.support.node_lists import REGION, down, judged, node, with_docker_down
+from tests.support.pages import record_of
 from tests.support.region_jobs import batch, deploying, gap, given_up, read, service, unread
 from tests.support.situations import overview_of, problems_of, situation_of, with_dead
 
@@ -123,6 +124,12 @@ def test_worst_problem_comes_first_whatever_it_is_about():
     jobs = [read(given_up())]
 
     assert overview_of(with_dead("s3"), jobs=jobs).headline.main == "Job shop/payments is down"
+    assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.remarks == ["1 more problem"]
+
+
+def test_headline_calls_only_that_critical_which_the_metric_calls_so():
+    jobs = [read(given_up(), critical=("*",))]
+
     assert overview_of(with_dead("s2", "s3"), jobs=jobs).headline.remarks == ["1 more problem (1 critical)"]
 
 
@@ -174,10 +181,9 @@ def test_cause_is_not_named_for_problems_that_do_not_all_have_it():
 def test_several_clusters_without_problems_are_counted():
     situation = situation_of()
     [state] = situation.clusters
+    situation = replace(situation, clusters=[state, replace(state, name="lab")])
 
-    assert build_overview(replace(situation, clusters=[state, replace(state, name="lab")])).headline.main == (
-        "Both clusters work"
-    )
+    assert build_overview(situation, record_of(situation)).headline.main == ("Both clusters work")
 
 
 @pytest.mark.parametrize("kind", Kind)

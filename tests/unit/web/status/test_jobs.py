@@ -56,7 +56,7 @@ def test_job_that_is_down_has_finding_age_cause_and_remedy() -> None:
         "Jobs of default/global: 1 job in the namespace shop: 1 down",
     ]
     row = f"shop/payments for 4m · 0 of 2 running; {GIVEN_UP}. {remedy.command}"
-    assert f"✖ Job shop/payments is down critical {row} What to do: {remedy.advice}" in html_text(region)
+    assert f"✖ Job shop/payments is down warning {row} What to do: {remedy.advice}" in html_text(region)
     assert f"<code>{remedy.command}</code>" in page_of(region, accept="text/html")
 
 

@@ -73,7 +73,7 @@ def test_failed_read_is_shown_once_whether_or_not_the_list_is_still_fresh() -> N
     site.regions.configure(replace(subject, max_age=-1.0) for subject in site.regions.subjects)
 
     remedy = failure_remedy(DENIED.outcome)
-    assert "a1: Poll of nodes failed (HTTP 403)." in while_fresh
+    assert "a1 (for at least 0s): Poll of nodes failed (HTTP 403)." in while_fresh
     assert while_fresh.count(remedy) == page_of(site).count(remedy) == 1
 
 

@@ -149,7 +149,7 @@ def test_page_of_an_agent_has_its_problems_only() -> None:
 
     text = text_of(page_of(store, "/?agent=c1"))
     assert "failed (decode: a page)." in text
-    assert "c1 · Poll of self failed (HTTP 500)." in text
+    assert "c1 for at least 0s · Poll of self failed (HTTP 500)." in text
     assert "s1" not in text
 
 

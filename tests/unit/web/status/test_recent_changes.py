@@ -1,14 +1,12 @@
-"""The recent changes: how events are joined into episodes, and how the episodes read."""
+"""The recent changes: which events get a row, and how the rows read."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 
-import pytest
 from msgspec import structs
 
-from nomad_exporter.agents.events import AgentChange, ChangedMember, FailedSource, NewLeader, about_agent, poll_event
+from nomad_exporter.agents.events import AgentChange, ChangedMember, NewLeader, about_agent, poll_event
 from nomad_exporter.agents.judge.cluster import ClusterStatus
 from nomad_exporter.agents.judge.reasons import Question, VerdictReason
 from nomad_exporter.agents.judge.verdict import Verdict
@@ -20,7 +18,6 @@ from nomad_exporter.jobs.differences import compare_jobs
 from nomad_exporter.jobs.events import JobChange, about_job
 from nomad_exporter.jobs.judge.region import RegionJobs
 from nomad_exporter.nomad.agent import AgentKey, RegionKey
-from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import Member, Members
 from nomad_exporter.nomad.sources import MEMBERS, SELF
 from nomad_exporter.situation.events import about_cluster, cluster_kind, verdict_event
@@ -34,33 +31,14 @@ from tests.support.sentences import GIVEN_UP
 
 
 def polled(
-    second: float, kind: EventKind, name: str = "s1", payload: FailedSource | NewLeader | ChangedMember | None = None
+    second: float, kind: EventKind, name: str = "s1", payload: NewLeader | ChangedMember | None = None
 ) -> DatedEvent:
-    """Return the event of a poll. It has no log fields, so the episodes cannot depend on their texts."""
+    """Return the event of a poll. It has no log fields, so the rows cannot depend on their texts."""
     return DatedEvent(NOW + second, poll_event(agent(name), kind, payload=payload))
-
-
-def poll_failed(second: float, source: str, reason: FailureReason) -> DatedEvent:
-    return polled(second, AgentChange.POLL_FAILED, payload=FailedSource(source, Failure(reason, f"detail of {reason}")))
 
 
 def leader_changed(second: float, reporter: str, old_address: str, new_address: str) -> DatedEvent:
     return polled(second, AgentChange.LEADER_CHANGED, reporter, NewLeader(old_address, new_address))
-
-
-def live(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
-    return DatedEvent(NOW + second, verdict_event(agent("s1").key, Verdict(Question.LIVE, reason, f"Live: {reason}.")))
-
-
-def ready(second: float, reason: VerdictReason = VerdictReason.OK) -> DatedEvent:
-    return DatedEvent(
-        NOW + second, verdict_event(agent("s1").key, Verdict(Question.READY, reason, f"Ready: {reason}."))
-    )
-
-
-def cluster(second: float, status: ClusterStatus, summary: str = "") -> DatedEvent:
-    east = about_cluster(RegionKey("prod", "east"))
-    return DatedEvent(NOW + second, Event(cluster_kind(None, status), east, summary=summary, payload=status))
 
 
 def about(key: AgentKey, dated: DatedEvent) -> DatedEvent:
@@ -107,70 +85,17 @@ def details(*events: DatedEvent) -> list[str]:
     return [row.details for row in rows(*events)]
 
 
-OUTAGE = (
-    poll_failed(0, "self", FailureReason.REFUSED),
-    ready(1, VerdictReason.UNRESPONSIVE),
-    live(3, VerdictReason.UNRESPONSIVE),
-)
 RESTARTED = polled(36, AgentChange.RESTARTED)
-RECOVERED = polled(36, AgentChange.AGENT_RECOVERED)
 
 
-def test_agent_that_is_down_is_one_episode() -> None:
-    assert texts(*OUTAGE) == ["s1 stopped responding"]
-    assert details(*OUTAGE) == ["detail of refused"]
+def test_events_that_a_problem_stands_for_get_no_row() -> None:
+    log = EventLog(lambda: NOW)
+    not_live = verdict_event(agent("s1").key, Verdict(Question.LIVE, VerdictReason.UNRESPONSIVE, "No response."))
+    no_leader = Event(cluster_kind(None, ClusterStatus.NO_LEADER), about_cluster(REGION))
 
+    log.add([poll_event(agent("s1"), AgentChange.POLL_FAILED), not_live, no_leader, RESTARTED.event])
 
-@pytest.mark.parametrize("events", [(RESTARTED, live(36), RECOVERED), (live(36), RECOVERED, RESTARTED)])
-def test_restart_is_one_episode_with_its_duration(events: tuple[DatedEvent, ...]) -> None:
-    assert texts(*OUTAGE, *events, ready(37)) == ["s1 restarted, away for 36s"]
-
-
-def test_agent_that_returns_without_a_restart_responds_again() -> None:
-    assert texts(*OUTAGE, live(90), polled(90, AgentChange.AGENT_RECOVERED)) == ["s1 responds again, away for 1m"]
-
-
-def test_later_restart_is_another_episode() -> None:
-    assert texts(*OUTAGE, live(10), polled(500, AgentChange.RESTARTED)) == [
-        "s1 responds again, away for 10s",
-        "s1 restarted",
-    ]
-
-
-def test_outage_explains_only_one_restart() -> None:
-    assert texts(*OUTAGE, RESTARTED, polled(50, AgentChange.RESTARTED)) == [
-        "s1 restarted, away for 36s",
-        "s1 restarted",
-    ]
-
-
-def test_other_failure_names_the_source() -> None:
-    failed = poll_failed(0, "self", FailureReason.UNAUTHORIZED)
-
-    assert texts(failed) == ["s1 failed a poll of self"]
-    assert texts(failed, RECOVERED) == ["s1 answers all polls again after 36s"]
-    assert texts(failed, RESTARTED) == ["s1 answers all polls again after 36s", "s1 restarted"]
-
-
-def test_outage_that_becomes_total_keeps_its_beginning() -> None:
-    events = (poll_failed(0, "health", FailureReason.TIMEOUT), live(9, VerdictReason.UNRESPONSIVE))
-
-    assert texts(*events) == ["s1 stopped responding"]
-    assert texts(*events, live(30)) == ["s1 responds again, away for 30s"]
-
-
-def test_verdict_that_repeats_a_failed_poll_is_no_episode() -> None:
-    events = (poll_failed(0, "health", FailureReason.TLS), ready(1, VerdictReason.POLL_ERROR))
-
-    assert texts(*events) == ["s1 failed a poll of health"]
-
-
-def test_unready_agent_is_ready_again() -> None:
-    unready = [ready(0, VerdictReason.NO_LEADER), ready(2, VerdictReason.LEADER_UNREACHABLE)]
-
-    assert texts(*unready) == ["s1 not ready"]
-    assert texts(*unready, ready(5)) == ["s1 ready again after 5s"]
-    assert details(*unready, ready(5)) == ["Ready: leader_unreachable."]
+    assert texts(*log.recent_events()) == ["s1 restarted"]
 
 
 def test_new_leader_is_reported_once_and_by_name() -> None:
@@ -194,68 +119,18 @@ def test_member_is_reported_once_and_only_if_it_is_not_monitored() -> None:
     assert texts(*events, monitored) == ["s9.global failed in gossip"]
 
 
-def test_equal_episodes_of_several_agents_are_merged() -> None:
+def test_equal_events_of_several_agents_are_merged() -> None:
     assert texts(polled(0, AgentChange.AGENT_UP, "c1"), polled(0, AgentChange.AGENT_UP, "c2")) == [
         "c1, c2 first answered"
     ]
 
 
-def test_cluster_has_the_duration_of_its_problem() -> None:
-    events = (cluster(0, ClusterStatus.NO_LEADER), cluster(4, ClusterStatus.OK), cluster(9, ClusterStatus.NO_LEADER))
-
-    assert texts(*events) == ["prod/east no leader", "prod/east cluster ok after 4s", "prod/east no leader"]
-
-
-def test_cluster_that_becomes_worse_has_no_duration() -> None:
-    events = (cluster(0, ClusterStatus.NO_TOLERANCE), cluster(4, ClusterStatus.QUORUM_LOST))
-
-    assert texts(*events) == ["prod/east no failure tolerance", "prod/east quorum lost"]
-
-
-def test_cluster_has_its_voters_or_its_conflicting_servers() -> None:
-    impaired = cluster(0, ClusterStatus.NO_TOLERANCE, "2 of 3 voters healthy")
-    conflicting = cluster(9, ClusterStatus.CONFLICTING, "servers s1,x1")
-
-    assert details(impaired, conflicting) == ["2 of 3 voters healthy", "servers s1,x1"]
-
-
 def test_combined_event_has_the_number_of_agents() -> None:
     agents = tuple(about_agent(agent(f"c{number}").key) for number in range(1, 41))
-    combined = DatedEvent(NOW, replace(live(0, VerdictReason.UNRESPONSIVE).event, combined=agents))
+    combined = DatedEvent(NOW, replace(RESTARTED.event, combined=agents))
 
-    assert texts(combined) == ["40 agents not live"]
+    assert texts(combined) == ["40 agents restarted"]
     assert details(combined) == ["c1, c2, c3, c4, c5, …"]
-
-
-@pytest.mark.parametrize("agents", [(), (agent("s1").key,)], ids=["all agents", "one agent"])
-@pytest.mark.parametrize(
-    ("events", "expected"),
-    [
-        (
-            [*OUTAGE, combined_with_others(live(10)), live(500, VerdictReason.UNRESPONSIVE), live(505)],
-            ["stopped responding", "live", "responds again, away for 5s"],
-        ),
-        (
-            [*OUTAGE, combined_with_others(RECOVERED), live(500, VerdictReason.UNRESPONSIVE), live(505)],
-            ["stopped responding", "recovered", "responds again, away for 5s"],
-        ),
-        (
-            [*OUTAGE, combined_with_others(RESTARTED), live(500, VerdictReason.UNRESPONSIVE), live(505)],
-            ["stopped responding", "restarted", "responds again, away for 5s"],
-        ),
-        (
-            [ready(0, VerdictReason.NO_LEADER), combined_with_others(ready(10)), ready(500, VerdictReason.NO_LEADER)],
-            ["not ready", "ready", "not ready"],
-        ),
-    ],
-    ids=["live", "recovered", "restarted", "ready"],
-)
-def test_problem_after_a_combined_recovery_is_another_episode(
-    events: list[DatedEvent], expected: list[str], agents: tuple[AgentKey, ...]
-) -> None:
-    newest_first = recent_changes(events, agents, names(), NOW + 1000.0)
-
-    assert [row.message for row in reversed(newest_first)] == expected
 
 
 def test_omitted_events_are_counted() -> None:
@@ -284,54 +159,11 @@ def namesake_texts(*events: DatedEvent, agents: tuple[AgentKey, ...] = ()) -> li
     return [f"{row.subject} {row.message}" for row in reversed(newest_first)]
 
 
-@pytest.mark.parametrize(
-    ("in_lab", "in_prod", "expected"),
-    [
-        pytest.param(
-            OUTAGE,
-            live(20, VerdictReason.UNRESPONSIVE),
-            ["lab/s1 stopped responding", "prod/s1 stopped responding"],
-            id="outage begins",
-        ),
-        pytest.param(OUTAGE, RECOVERED, ["lab/s1 stopped responding"], id="outage ends"),
-        pytest.param(
-            [*OUTAGE, live(10)],
-            RESTARTED,
-            ["lab/s1 responds again, away for 10s", "prod/s1 restarted"],
-            id="restart",
-        ),
-        pytest.param(
-            [ready(0, VerdictReason.NO_LEADER)],
-            ready(20, VerdictReason.NO_LEADER),
-            ["lab/s1 not ready", "prod/s1 not ready"],
-            id="not ready",
-        ),
-        pytest.param([ready(0, VerdictReason.NO_LEADER)], ready(20), ["lab/s1 not ready"], id="ready again"),
-    ],
-)
-def test_event_does_not_join_the_episode_of_a_namesake(
-    in_lab: Sequence[DatedEvent], in_prod: DatedEvent, expected: list[str]
-) -> None:
-    lab_events = [about(LAB_S1, dated) for dated in in_lab]
-
-    assert namesake_texts(*lab_events, about(PROD_S1, in_prod)) == expected
-
-
-def test_combined_recovery_does_not_end_the_outage_of_a_namesake() -> None:
-    outage = about(LAB_S1, live(0, VerdictReason.UNRESPONSIVE))
-    others_recover = combined_with_others(about(PROD_S1, live(10)))
-
-    assert namesake_texts(outage, others_recover, about(LAB_S1, live(30))) == [
-        "2 agents live",
-        "lab/s1 responds again, away for 30s",
-    ]
-
-
 def test_page_of_an_agent_has_no_events_of_its_namesake() -> None:
     events = (
         about(LAB_S1, polled(0, AgentChange.RESTARTED)),
         about(PROD_S1, polled(20, AgentChange.RESTARTED)),
-        combined_with_others(about(PROD_S1, live(40))),
+        combined_with_others(about(PROD_S1, polled(40, AgentChange.RESTARTED))),
     )
 
     assert namesake_texts(*events, agents=(LAB_S1,)) == ["lab/s1 restarted"]

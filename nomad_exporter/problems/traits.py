@@ -1,0 +1,97 @@
+"""The traits of a kind of problem, which are the columns of the table in ``kinds.py``."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from enum import Enum, StrEnum, auto
+from typing import NamedTuple
+
+from nomad_exporter.nomad.models import Role
+
+
+class Severity(StrEnum):
+    """How bad a problem is, the worst first. It decides the colour and the line ``Status:`` of the status page."""
+
+    CRITICAL = auto()
+    WARNING = auto()
+    UNKNOWN = auto()
+    """Something that should be known is not."""
+
+    NOTICE = auto()
+    """Nothing is impaired, but somebody may have to act. A notice that is confirmed becomes a warning."""
+
+
+class Fault(StrEnum):
+    """The part that is at fault. The value is the label ``nomad_fault``."""
+
+    SERVERS = auto()
+    CLIENTS = auto()
+    DRIVERS = auto()
+    CAPACITY = auto()
+    """The clients work, but have no room."""
+    SCHEDULER = auto()
+    JOB = auto()
+    """Nothing shows a fault outside the job."""
+    MONITORING = auto()
+
+
+class Area(Enum):
+    """What a problem concerns, and what a tile of the status page counts. The value is the role of these machines."""
+
+    SERVERS = Role.SERVER
+    CLIENTS = Role.CLIENT
+    JOBS = None
+
+
+class Topic(Enum):
+    """Kinds that are symptoms of one fault if they follow each other, as "does not respond" and "is not ready" do."""
+
+    CLUSTER = auto()
+    AGENT = auto()
+    NODE = auto()
+    JOB = auto()
+    ALONE = auto()
+    """The kind shares its topic with no other kind."""
+
+
+BY_EVIDENCE = None
+"""The wait of a kind whose finder decides from the evidence whether a problem is confirmed."""
+
+NEVER = math.inf
+"""The wait of a kind that is only ever shown."""
+
+ANY_NUMBER = math.inf
+"""The normal starts of a kind that normal work can cause again and again."""
+
+
+class KindRow(NamedTuple):
+    """All that belongs to a kind. No field has a default, so that a new kind needs a decision about each.
+
+    A title is a clause. ``{names}`` and ``{count}`` stand for whom the problems are about, and ``{regions}`` for their
+    regions. ``{place}`` becomes `` in REGIONS`` if the reader could think of another region, and is empty otherwise.
+    """
+
+    severity: Severity
+    fault: Fault
+    """``faults.py`` corrects this part if the evidence points to another one."""
+
+    areas: Sequence[Area]
+    """The areas of a problem that is not about a client."""
+
+    topic: Topic
+    wait: float | None
+    """The seconds for which normal work can look like this problem."""
+
+    normal_starts: float
+    """How often normal work can start this problem within a short time. ``recurrence.py`` counts the starts."""
+
+    of_one: str
+    of_several: str
+    """Empty if ``of_one`` also fits several problems."""
+
+    def template(self, *, is_plural: bool, is_first: bool) -> str:
+        """Return a title with its placeholders. ``is_first`` says that the title begins a sentence."""
+        template = self.of_several if is_plural and self.of_several else self.of_one
+        # The capital is set before a name is filled in, because a name must keep its case.
+        return template[0].upper() + template[1:] if is_first else template
