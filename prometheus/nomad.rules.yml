@@ -13,7 +13,7 @@
 #   offset 8m  NomadClientsUnreachable: how long a client has the fault before it is counted.
 #   offset 15m The same in a region with more than 10000 clients.
 #   86400      NomadAgentNotLive: after a day, a client that no monitored server knows is assumed to be removed.
-#   4 in 30m   NomadLeaderFlapping: a rolling restart of three servers changes the leader at most three times.
+#   4 in 30m   NomadLeaderFlapping: the elections. The exporter also reports no problem for fewer.
 #   3          NomadNoFailureTolerance: a cluster with fewer voters is not meant to tolerate a failure.
 #   1          NomadGossipUnhealthy: the health score of gossip is 0 if healthy, and rises with each missed probe.
 #   604800,    NomadCertificateExpiring, NomadExporterCertificateExpiring: a warning 7 days before the expiry, and a
@@ -411,13 +411,15 @@ groups:
             First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'` on each leader.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadTwoLeaders'
 
-      # All servers see the same election, so the maximum counts it once.
+      # All servers see the same election, so the maximum counts it once. The exporter knows which elections are explained
+      # by restarts.
       - alert: NomadLeaderFlapping
         expr: |
           max by (job, nomad_cluster, nomad_region) (
             nomad:agent_elections:increase
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 4
+          and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_flapping"}
         for: 2m
         keep_firing_for: 10m
         labels:
@@ -1415,20 +1417,27 @@ groups:
           description: *renew_certificate
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCertificateExpiring'
 
+      # No metric has the expiry of the jobs token, so its problem stands in for that.
       - alert: NomadExporterTokenExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="token"})
+          or group by (job, nomad_cluster, nomad_region) (nomad_problem_start_timestamp_seconds{kind="jobs_token_expiring"})
         for: 1m
         labels:
           severity: warning
           alert_source: nomad-exporter
         annotations:
           summary: >-
+            {{ with printf `sort(nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind=~"token_expiring|jobs_token_expiring"})`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query -}}
+            {{ . | first | label "summary" }}
+            {{- else -}}
             The exporter's token for {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+            {{- end }}
           description: >-
-            Without a valid token, the exporter can read only the health of the agents. Write a new token to the token file.
-            No restart is needed. First look: `nomad acl token self`, with the exporter's token in NOMAD_TOKEN.
+            Without its tokens, the exporter cannot read the agents or the jobs. Write a new token to the token's file.
+            No restart is needed. First look: `nomad acl token self`, with the expiring token in NOMAD_TOKEN.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterTokenExpiring'
 
       - alert: NomadExporterCertificateExpiring

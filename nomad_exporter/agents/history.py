@@ -12,6 +12,9 @@ from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, AgentSelf, Health, Members, Role
 from nomad_exporter.nomad.sources.members import MEMBERS_LIMIT
 
+MAX_ELECTIONS = 50
+"""Of how many elections a server's history keeps the time."""
+
 
 class Transition(StrEnum):
     """A kind of change that is counted. The value is the middle part of the metric's name."""
@@ -103,6 +106,10 @@ class History:
     changed: Mapping[Transition, float] = field(default_factory=dict)
     """The Unix time of the newest transition of each kind."""
     leader: LastLeader = LastLeader()
+    elections: tuple[Instant, ...] = ()
+    """When the newest ``MAX_ELECTIONS`` changes and losses of the leader were counted."""
+    restarted_at: Instant | None = None
+    """When the agent last restarted, or closed an idle connection. A quick restart leaves no other sign."""
     refused_at: Instant | None = None
     """When the agent last refused the connection for a poll of any source."""
     unavailable_at: Instant | None = None
@@ -150,12 +157,15 @@ class History:
             return self
         counts = dict(self.counts)
         changed = dict(self.changed)
+        elections = self.elections
         for kind, labels in transitions:
+            if kind in (Transition.LEADER_CHANGES, Transition.LEADER_LOSSES):
+                elections = (*elections, at)[-MAX_ELECTIONS:]
             counts_of_kind = dict(counts.get(kind, {}))
             counts_of_kind[labels] = counts_of_kind.get(labels, 0) + 1
             counts[kind] = counts_of_kind
             changed[kind] = at.wall
-        return replace(self, counts=counts, changed=changed)
+        return replace(self, counts=counts, changed=changed, elections=elections)
 
 
 def _keep_if_later(instant: Instant | None, limit: Instant) -> Instant | None:

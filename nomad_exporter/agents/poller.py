@@ -33,7 +33,7 @@ _log = logs.get_logger(__name__)
 class Wire(Protocol):
     """What a poll needs of a transport: a GET request with a timeout in seconds, and facts about its connections.
 
-    ``closures`` is how often the agent has closed an idle connection. ``token`` is the newest request's token.
+    ``closures`` is how often the agent has closed an idle connection. The tokens are those that were sent last.
     """
 
     @property
@@ -44,6 +44,9 @@ class Wire(Protocol):
 
     @property
     def token(self) -> Secret | None: ...
+
+    @property
+    def jobs_token(self) -> Secret | None: ...
 
     def get(
         self, path: str, seconds: float, body_limit: int, *, accepts_gzip: bool = False, with_jobs_token: bool = False

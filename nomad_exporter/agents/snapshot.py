@@ -68,7 +68,7 @@ class Reading(Struct, Generic[A], frozen=True):
     node_name: NodeName | None = None
     """The newest result of a request for the node name, if the agent does not report its name."""
     token: Validity | None = None
-    """The validity of the exporter's token, if the token expires."""
+    """The validity of the token that the poll has sent, if the token expires."""
     token_excess: Excess | None = None
     """What the exporter's token may do beyond reading agents and nodes, if the agent is a client."""
     size: int = 0
@@ -389,6 +389,12 @@ class Snapshot(Struct, frozen=True):
         """The excess of the token that this client accepted in the newest poll of ``self``. None after a failure."""
         reading = self[SELF].last
         return reading.token_excess if reading else None
+
+    @property
+    def acl_enabled(self) -> bool | None:
+        """Whether the agent has ACLs enabled. None if it has not said so."""
+        answer = self[SELF].answer
+        return answer.acl_enabled if answer else None
 
     @property
     def is_polled(self) -> bool:

@@ -85,6 +85,8 @@ def _update_history(before: Snapshot, after: Snapshot, reading: Reading[Any], ha
     history = before.history
     if reading.was_closed or after.consecutive_failures >= SILENT_POLLS:
         history = replace(history, disconnected_at=reading.began)
+    if reading.was_closed or has_restarted:
+        history = replace(history, restarted_at=reading.began)
     outcome = reading.outcome
     if isinstance(outcome, Failure):
         return history.after_failure(outcome, reading.ended)

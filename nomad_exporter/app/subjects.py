@@ -73,6 +73,7 @@ def subjects(
         read=partial(_read_jobs, config.jobs, find_nodes),
         is_enabled=bool(config.jobs.clusters),
         clusters=config.jobs.clusters,
+        has_jobs_token=True,
         interval=config.jobs.interval,
         timeout=config.jobs.timeout,
         max_age=config.jobs.max_age,

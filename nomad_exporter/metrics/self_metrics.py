@@ -94,6 +94,10 @@ class SelfMetrics:
         # A script that reloads and then scrapes must see the result of its reload.
         self._cache = {}
 
+    def failed_reloads(self) -> frozenset[str]:
+        """Return the kinds of files whose last reload has failed."""
+        return frozenset(self._files_with_failed_reload)
+
     def page(self, format: Format) -> bytes:
         """Render all families, without the trailer of the format."""
         parts: list[bytes] = []

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from nomad_exporter.problems.causes import connect_causes
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.of_access import problems_of_access
 from nomad_exporter.problems.of_agents import problems_of_agents
 from nomad_exporter.problems.of_checks import problems_of_checks
 from nomad_exporter.problems.of_clusters import problems_of_clusters
@@ -15,13 +16,16 @@ from nomad_exporter.problems.of_exporter import problems_of_exporter
 from nomad_exporter.problems.of_jobs import problems_of_jobs
 from nomad_exporter.problems.of_nodes import problems_of_nodes
 from nomad_exporter.problems.of_scheduler import problems_of_scheduler
+from nomad_exporter.problems.of_servers import problems_of_servers
 from nomad_exporter.problems.problem import Problem
 from nomad_exporter.problems.traits import Severity
 from nomad_exporter.situation.situation import Situation
 
 _FINDERS: Sequence[Callable[[Situation], Iterable[Problem]]] = (
     problems_of_clusters,
+    problems_of_servers,
     problems_of_agents,
+    problems_of_access,
     problems_of_nodes,
     problems_of_scheduler,
     problems_of_critical_jobs,

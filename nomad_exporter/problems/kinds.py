@@ -159,6 +159,63 @@ class Kind(Enum):
         of_one="job {names} needs attention{place}", of_several="{count} jobs need attention{place}",
     )
 
+    LEADER_FLAPPING = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} keeps changing its leader",
+        of_several="clusters {regions} keep changing their leaders",
+    )
+    VOTERS_MISSING = KindRow(
+        Severity.NOTICE, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=1200, normal_starts=ANY_NUMBER,
+        of_one="cluster {regions} has fewer voters than planned",
+        of_several="clusters {regions} have fewer voters than planned",
+    )
+    SERVERS_FAILED = KindRow(
+        Severity.NOTICE, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
+        of_one="gossip reports failed servers in {regions}", of_several="",
+    )
+    GOSSIP_DIVERGES = KindRow(
+        Severity.NOTICE, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=900, normal_starts=ANY_NUMBER,
+        of_one="servers of {regions} know different members", of_several="",
+    )
+    GOSSIP_UNHEALTHY = KindRow(
+        Severity.NOTICE, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=900, normal_starts=ANY_NUMBER,
+        of_one="{names} misses gossip probes{place}", of_several="{names} miss gossip probes{place}",
+    )
+    REGION_LOST = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=300, normal_starts=ANY_NUMBER,
+        of_one="servers of {regions} have lost another region", of_several="",
+    )
+
+    CERTIFICATE_EXPIRING = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="the certificate of {names} needs renewal{place}",
+        of_several="the certificates of {count} agents need renewal{place}",
+    )
+    GOSSIP_UNENCRYPTED = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="{names} does not encrypt its gossip{place}", of_several="{names} do not encrypt their gossip{place}",
+    )
+    ACL_OFF = KindRow(
+        Severity.WARNING, Fault.SERVERS, _SERVERS, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="{names} has ACLs disabled{place}", of_several="{count} agents have ACLs disabled{place}",
+    )
+    EXPORTER_CERTIFICATE_EXPIRING = KindRow(
+        Severity.WARNING, Fault.MONITORING, _NONE, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="the exporter's certificate for {regions} needs renewal", of_several="",
+    )
+    TOKEN_EXPIRING = KindRow(
+        Severity.WARNING, Fault.MONITORING, _NONE, Topic.ALONE, wait=60, normal_starts=ANY_NUMBER,
+        of_one="the exporter's token for {regions} needs renewal", of_several="",
+    )
+    JOBS_TOKEN_EXPIRING = KindRow(
+        Severity.WARNING, Fault.MONITORING, _NONE, Topic.ALONE, wait=60, normal_starts=ANY_NUMBER,
+        of_one="the jobs token for {regions} needs renewal", of_several="",
+    )
+    RELOAD_FAILED = KindRow(
+        Severity.WARNING, Fault.MONITORING, _NONE, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
+        of_one="the exporter could not load its changed configuration", of_several="",
+    )
+
     DISCOVERY_FAILING = KindRow(
         Severity.WARNING, Fault.MONITORING, _MACHINES, Topic.ALONE, wait=600, normal_starts=ANY_NUMBER,
         of_one="discovery may miss agents of {regions}", of_several="",

@@ -79,13 +79,13 @@ def _verdict_problem(
     if reason is VerdictReason.POLL_ERROR and failures:
         reason = next(iter(failures)).reason  # It is more specific, and has the same remedy.
 
-    region = _region_of(snapshot, situation)
+    region = region_of(snapshot, situation)
     return Problem(
         kind=kind,
         own_severity=Severity.CRITICAL if are_all_dead else None,
         region=region,
         name=snapshot.agent.name,
-        about=_about(snapshot),
+        about=about_agent(snapshot),
         since=since,
         message=verdict.message,
         details=_tell_tolerance(region, situation) if Role.SERVER in snapshot.known_roles else "",
@@ -103,7 +103,8 @@ def _is_hiccup(kind: Kind, evaluation: Evaluation, since: Since | None, now: Ins
     return evaluation.state is not AgentState.NOT_LIVE and not has_ended
 
 
-def _about(snapshot: Snapshot) -> About:
+def about_agent(snapshot: Snapshot) -> About:
+    """Return what a problem says about its agent."""
     answer = snapshot[SELF].answer
     return About(member=answer.name if answer else "", is_only_client=snapshot.known_roles == {Role.CLIENT})
 
@@ -140,16 +141,16 @@ def _failures(snapshot: Snapshot) -> Mapping[Failure, list[str]]:
 def _failed_poll(snapshot: Snapshot, failure: Failure, sources: list[str], situation: Situation) -> Problem:
     return Problem(
         kind=Kind.POLL_FAILING,
-        region=_region_of(snapshot, situation),
+        region=region_of(snapshot, situation),
         name=snapshot.agent.name,
-        about=_about(snapshot),
+        about=about_agent(snapshot),
         message=f"Poll of {', '.join(sources)} failed ({failure.detail}).",
         remedy=Remedy(failure_remedy(failure)),
         reason=failure.reason,
     )
 
 
-def _region_of(snapshot: Snapshot, situation: Situation) -> RegionKey:
+def region_of(snapshot: Snapshot, situation: Situation) -> RegionKey:
     """Return the region that an agent has reported, or else the region among whose servers it is counted."""
     agent = snapshot.agent
     if snapshot.known_region:

@@ -1,4 +1,4 @@
-"""The problems of the exporter's own setup: what discovery does not deliver, and tokens that may do too much."""
+"""The problems of the exporter's own setup: gaps of discovery, failed reloads, and tokens that may do too much."""
 
 from __future__ import annotations
 
@@ -15,9 +15,14 @@ from nomad_exporter.problems.traits import Severity
 from nomad_exporter.reports.remedy import Remedy
 from nomad_exporter.situation.situation import Situation
 
+_CORRECT_CONFIGURATION = Remedy(
+    "Read the error in the exporter's log, and correct the file. Do not restart the exporter before that, because it "
+    "might not start."
+)
+
 
 def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
-    """Yield the problems of each discovery, then a problem for each kind of excess of the tokens of each cluster."""
+    """Yield the problems of each discovery, of each kind of excess of a cluster's tokens, and of a failed reload."""
     for discovery in situation.discoveries:
         yield from _problems_of_discovery(discovery)
 
@@ -27,6 +32,13 @@ def problems_of_exporter(situation: Situation) -> Iterator[Problem]:
         words = EXCESS_TEXTS[excess]
         message = f"In the cluster {cluster}, {words.finding}. {words.risk}"
         yield _problem(Kind.TOKEN_EXCESS, cluster, message, Remedy(words.remedy))
+
+    if situation.failed_reloads:
+        message = f"The exporter still uses its previous {' and '.join(sorted(situation.failed_reloads))}."
+        clusters = {snapshot.agent.cluster for snapshot in snapshots}
+        clusters.update(discovery.cluster for discovery in situation.discoveries)
+        for cluster in sorted(clusters):
+            yield _problem(Kind.RELOAD_FAILED, cluster, message, _CORRECT_CONFIGURATION)
 
 
 def _problems_of_discovery(discovery: Discovery) -> Iterator[Problem]:

@@ -19,6 +19,8 @@ from nomad_exporter.nomad.agent import Agent, RegionKey
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
 from nomad_exporter.nomad.sources import A, Source
+from nomad_exporter.nomad.token_validity import Validity
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.choice import servers_to_ask
 from nomad_exporter.regions.listing import Listing, describe_server
 from nomad_exporter.regions.store import RegionStore
@@ -49,6 +51,7 @@ class RegionReader:
     regions: RegionStore[Any]
     find_wire: Callable[[Agent], Wire | None]
     """Returns the transport to an agent, or None if a reload has removed or changed the agent."""
+    tokens: Tokens
     clock: Clock
     on_changes: Callable[[Sequence[Event]], None]
     """Receives what an attempt has changed about a server, such as that its polls now fail."""
@@ -134,13 +137,21 @@ class RegionReader:
         entry = self.regions.record(region, reading, asked)
         if entry is None:
             return reading  # A reload has disabled the subject, or has started a newer read.
+        token = self._find_jobs_token(server, wire, subject.timeout) if subject.has_jobs_token else None
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
-        self._record_poll(server.agent, replace(reading, outcome=receipt))
+        self._record_poll(server.agent, replace(reading, outcome=receipt, token=token))
         # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)
         self.on_listing(entry.listing)
         return reading
+
+    def _find_jobs_token(self, server: Snapshot, wire: Wire, seconds: float) -> Validity | None:
+        """Return the validity of the jobs token that a server has just received, if that token expires."""
+        token = wire.jobs_token
+        if token is None or server.acl_enabled is False:
+            return None
+        return self.tokens.find(server.agent.cluster, token, partial(wire.get, with_jobs_token=True), seconds)
 
     def _is_still_server_of(self, region: RegionKey, agent: Agent) -> bool:
         """Return whether ``agent`` is monitored as a server of ``region``, and no other agent has taken its address."""

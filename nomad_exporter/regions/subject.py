@@ -42,6 +42,8 @@ class Subject(Generic[A, J, M]):
     is_enabled: bool
     clusters: frozenset[str] | None = None
     """The clusters whose regions are read, or None for all clusters."""
+    has_jobs_token: bool = False
+    """Whether the readings of this subject say how long the jobs token is valid."""
     interval: float
     timeout: float
     """The time that one server has for all requests of a read."""

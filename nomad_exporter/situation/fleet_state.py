@@ -163,7 +163,7 @@ def _update_agent(known: KnownAgent | None, snapshot: Snapshot, now: Instant, th
     expires_at = now.monotonic + intervals * thresholds.max_health_interval + snapshot.rest
     is_client = snapshot.known_roles == {Role.CLIENT}
     reading = snapshot.last_significant_reading
-    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness_of(evaluation))
+    return KnownAgent(snapshot.agent, verdicts, timeline, reading, expires_at, is_client, likeness_of(evaluation, now))
 
 
 def update_clusters(

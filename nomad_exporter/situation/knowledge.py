@@ -32,6 +32,9 @@ class Knowledge:
     fleet_state: Callable[[], FleetState] = FleetState
     """Returns the verdicts about all agents and clusters at the last check, including their timelines."""
 
+    failed_reloads: Callable[[], Collection[str]] = tuple
+    """Returns the kinds of configuration files whose last reload has failed."""
+
     are_jobs_switched_off: bool = False
     """Whether the user has switched jobs off, rather than not switched them on."""
 

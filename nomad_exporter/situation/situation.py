@@ -52,6 +52,9 @@ class Situation:
 
     jobs: Sequence[RegionJobs] = ()
     discoveries: Sequence[Discovery] = ()
+    failed_reloads: Collection[str] = ()
+    """The kinds of configuration files whose last reload has failed."""
+
     fleet_state: FleetState = field(default_factory=FleetState)
     """The verdicts at the last check. Only their timelines are used, which show when a state began."""
 
@@ -112,6 +115,7 @@ def situation_of_fleet(known: Knowledge, agents: Sequence[Evaluation], now: Inst
         nodes=find_region_nodes(known, clusters, now),
         jobs=known.jobs(now),
         discoveries=known.discoveries,
+        failed_reloads=known.failed_reloads(),
     )
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from nomad_sim.incidents.catalogue import INCIDENTS
+from tests.contract.test_alerts_have_problems import PROBLEMS
 from tests.simulation.incidents.alerts import play_for_alerts
 from tests.simulation.prometheus import Timeline
 from tests.support.alertmanager import Labels, running_alertmanager
@@ -26,6 +27,9 @@ pytestmark = [
 ]
 
 RULES = [file.read_text() for file in FILES]
+
+PROBLEM = "Problem"
+"""An alert of the tests, which fires for each kind of problem."""
 
 STEP_MINUTES = 2
 """The time between two steps, after the first step has raised its alerts."""
@@ -115,14 +119,29 @@ def step_minutes(name: str) -> list[int]:
 
 
 @pytest.fixture(scope="module")
-def timeline_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Timeline]:
+def with_problems(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Timeline]:
     """Return a function that plays the course of an incident, once for all tests."""
 
     @functools.cache
     def play(name: str) -> Timeline:
-        return play_for_alerts(INCIDENTS[name], step_minutes(name), RULES, tmp_path_factory.mktemp(name))
+        rules = [*RULES, own_rules({PROBLEM: "group by (kind) (nomad_problem_start_timestamp_seconds)"})]
+        return play_for_alerts(INCIDENTS[name], step_minutes(name), rules, tmp_path_factory.mktemp(name))
 
     return play
+
+
+@pytest.fixture(scope="module")
+def timeline_of(with_problems: Callable[[str], Timeline]) -> Callable[[str], Timeline]:
+    """Return a function that returns the alerts of the shipped rules in the course of an incident."""
+
+    def without_problems(name: str) -> Timeline:
+        timeline = {
+            minute: [alert for alert in alerts if alert["alertname"] != PROBLEM]
+            for minute, alerts in with_problems(name).items()
+        }
+        return {minute: alerts for minute, alerts in timeline.items() if alerts}
+
+    return without_problems
 
 
 def test_every_alert_has_an_incident():
@@ -146,6 +165,16 @@ def test_alerts_fire_and_end_and_no_other_fires(timeline_of, name):
     assert names(timeline[course.fire_within]) >= expected
     assert names(timeline.get(last_minute, [])) & expected == set()
     assert names(*timeline.values()) - expected == set(course.others)
+
+
+@pytest.mark.parametrize("name", share(COURSES))
+def test_each_alert_of_an_incident_has_its_problem(with_problems, name):
+    until_repair = [alerts for minute, alerts in with_problems(name).items() if minute <= COURSES[name].fire_within]
+    kinds = {alert["kind"] for alerts in until_repair for alert in alerts if alert["alertname"] == PROBLEM}
+
+    expected = {alert: {kind.label for kind in PROBLEMS[alert]} for alert in names(*until_repair) & PROBLEMS.keys()}
+
+    assert {alert for alert, labels in expected.items() if labels.isdisjoint(kinds)} == set(), kinds
 
 
 ABOUT_CLIENTS = ("client-cut-off", "client-disconnected", "driver-unhealthy")

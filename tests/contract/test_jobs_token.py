@@ -1,4 +1,4 @@
-"""A running exporter sends the jobs token only to servers and only to read jobs, and shows it nowhere."""
+"""A running exporter sends the jobs token only to servers, only to read jobs and its expiry, and shows it nowhere."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ JOBS_TOKEN = "22222222-70ce-4aaa-bbbb-0123456789ab"
 RENEWED_TOKEN = "33333333-70ce-4aaa-bbbb-0123456789ab"
 
 JOB_PATHS = ("/v1/job", "/v1/deployments", "/v1/evaluations", "/v1/allocations", "/v1/allocation/")
+OWN_EXPIRY = "/v1/acl/token/self"
 
 
 class Received(NamedTuple):
@@ -91,6 +92,6 @@ def test_jobs_token_reaches_only_the_server_although_the_seed_is_a_client(served
     with_jobs_token = served.with_token(JOBS_TOKEN, RENEWED_TOKEN)
     assert {request.agent for request in served.with_token(TOKEN)} == {"s1.global", "c1"}
     assert {request.agent for request in with_jobs_token} == {"s1.global"}
-    assert [request.path for request in with_jobs_token if not request.path.startswith(JOB_PATHS)] == []
+    assert {request.path for request in with_jobs_token if not request.path.startswith(JOB_PATHS)} == {OWN_EXPIRY}
     assert JOBS_TOKEN not in visible
     assert RENEWED_TOKEN not in visible

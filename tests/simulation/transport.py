@@ -61,6 +61,7 @@ class SimulatedTransport:
         self.agent = agent
         self.closures = 0
         self.token: Secret | None = None
+        self.jobs_token: Secret | None = None
         self._loop = loop
         self._datacenter = datacenter
         self._on_token = on_token
@@ -88,7 +89,8 @@ class SimulatedTransport:
         token = self.token
         jobs_token_file = self.agent.credentials.jobs_token_file
         if with_jobs_token and jobs_token_file and not self.agent.is_client:
-            token = Secret(jobs_token_file.read_text())
+            self.jobs_token = Secret(jobs_token_file.read_text())
+            token = self.jobs_token
         if token:
             self._on_token(self.agent.address.host)
         listener = self._connect(deadline)

@@ -56,7 +56,9 @@ class FakeWire:
     """
 
     certificates = Certificates()
-    closures, token = 0, None
+    closures = 0
+    token = None
+    jobs_token = None
 
     def __init__(
         self, replies: Mapping[str, Reply | Failure], clock: FakeClock | None = None, takes: float = 0.0

@@ -36,7 +36,9 @@ class ModelTransport:
     # No time passes during a poll, so a response that is not immediate counts as a timeout.
 
     certificates = Certificates()
-    closures, token = 0, None
+    closures = 0
+    token = None
+    jobs_token = None
 
     def __init__(self, api: NomadApi, name: str) -> None:
         self._api, self._name = api, name

@@ -134,7 +134,9 @@ class RecordedWire:
     """A transport that returns recorded responses, and a timeout for those that took too long."""
 
     certificates = Certificates()
-    closures, token = 0, None
+    closures = 0
+    token = None
+    jobs_token = None
 
     def __init__(self, situation: Situation) -> None:
         self._situation = situation

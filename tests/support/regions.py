@@ -7,6 +7,7 @@ from dataclasses import replace
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.config.model import build_config
 from nomad_exporter.metrics.render_region import render_listing
+from nomad_exporter.nomad.tokens import Tokens
 from nomad_exporter.regions.listing import AskedServer
 from nomad_exporter.regions.reader import RegionReader
 from nomad_exporter.regions.store import RegionStore
@@ -27,7 +28,14 @@ def region_store(**changed):
 def region_reader(agents, find_wire, clock, **changed):
     """Return a reader into a new store of regions."""
     regions = region_store(**changed)
-    return RegionReader(agents=agents, regions=regions, find_wire=find_wire, clock=clock, on_changes=lambda *_: None)
+    return RegionReader(
+        agents=agents,
+        regions=regions,
+        find_wire=find_wire,
+        tokens=Tokens(clock),
+        clock=clock,
+        on_changes=lambda *_: None,
+    )
 
 
 def read_regions(reader):

@@ -110,7 +110,12 @@ CASES = [
     ),
     Case("NomadLeaderHangs", CRITICAL, [flat(STATE + ".no_leader", 1), flat(STATE + ".ok", 0)]),
     Case("NomadTwoLeaders", CRITICAL, [flat(r"nomad_agent_leader\{.*agent=.s2", 1)], is_about_newest_scrape=True),
-    Case("NomadLeaderFlapping", WARNING, [(r"leader_changes_total.*agent=.s[12]", elections(5))], delay=4),
+    Case(
+        "NomadLeaderFlapping",
+        WARNING,
+        [(r"leader_changes_total.*agent=.s[12]", elections(5)), flat("nomad_problem.*leader_flapping", 1)],
+        delay=4,
+    ),
     Case("NomadNoFailureTolerance", WARNING, [flat("nomad_cluster_failure_tolerance", 0)], has_better_view=True),
     Case(
         "NomadVotersMissing",
@@ -232,6 +237,7 @@ ABSENT_AT_FIRST = (
     'nomad_exporter_poll_failing{ABOUT,agent="c1",source="self",reason="unauthorized"}',
     *(f'nomad_exporter_poll_failing{{ABOUT,agent="{agent}",source="health",reason="proxy"}}' for agent in _AGENTS),
     *(problem(_about(f"c{number}"), "node_lost") for number in "123"),
+    problem('ABOUT,nomad_region="global"', "leader_flapping"),
     problem(_about("c1"), "node_disconnected"),
     problem(_about("c1"), "driver_unhealthy", driver="docker"),
     problem(_about("s2"), "agent_not_ready", member="s2", cause="leader_contact_lost"),

@@ -90,6 +90,7 @@ class RecordedTransport:
     certificates = Certificates()
     closures = 0
     token = None
+    jobs_token = None
 
     def __init__(self, monitored: Agent, exporter: SimulatedExporter) -> None:
         self.agent = monitored

@@ -127,7 +127,15 @@ class Transport:
     @property
     def token(self) -> Secret | None:
         """The token of the newest request, or None if it had no token. Requests with the jobs token do not count."""
-        prepared = self._prepared.get(_TokenKind.USUAL)
+        return self._newest_token(_TokenKind.USUAL)
+
+    @property
+    def jobs_token(self) -> Secret | None:
+        """The token of the newest request that had the jobs token, or None if there was no such request."""
+        return self._newest_token(_TokenKind.JOBS)
+
+    def _newest_token(self, kind: _TokenKind) -> Secret | None:
+        prepared = self._prepared.get(kind)
         if prepared and prepared.token:
             return Secret(prepared.token)
         return None

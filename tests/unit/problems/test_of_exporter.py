@@ -10,6 +10,7 @@ from nomad_exporter.nomad.token_excess import EXCESS_TEXTS, Excess
 from nomad_exporter.problems.find import find_problems
 from nomad_exporter.situation.situation import situation_of_agents
 from tests.support.pages import NOW, fleet, recorded, site_of
+from tests.support.situations import problems_of
 
 
 @pytest.mark.parametrize(
@@ -29,3 +30,10 @@ def test_token_that_may_do_too_much_is_one_notice_with_its_remedy(excess: Excess
 
     assert problem.message.startswith(message)
     assert (problem.severity, problem.remedy.advice) == ("notice", EXCESS_TEXTS[excess].remedy)
+
+
+def test_failed_reload_is_a_warning_of_each_cluster():
+    [problem] = problems_of(failed_reloads={"web configuration"})
+
+    assert (problem.kind.label, problem.severity, problem.region.cluster) == ("reload_failed", "warning", "default")
+    assert problem.message == "The exporter still uses its previous web configuration."
