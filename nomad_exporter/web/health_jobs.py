@@ -18,7 +18,7 @@ from nomad_exporter.situation.region_jobs import of_clusters
 from nomad_exporter.web.health import json_response
 from nomad_exporter.web.site import Site
 
-_STATUSES: Mapping[str, int] = {
+STATUSES: Mapping[str, int] = {
     OK_REASON: 200,
     SelectionReason.AMBIGUOUS_JOB: 400,
     SelectionReason.UNKNOWN_JOB: 404,
@@ -41,10 +41,10 @@ If such a name were ignored, the answer would be about all jobs, and a stopped o
 
 def jobs(site: Site, request: Request, now: Instant) -> Response:
     """Return the report on the selected jobs. Raises HTTPError for an invalid query and for an unknown cluster."""
-    selection = _parse_selection(request)
+    selection = parse_selection(request)
     regions = _require_clusters(site.jobs(now), request.query_params.get("cluster", ()))
     report = report_jobs(regions, selection)
-    status = _STATUSES.get(report.answer.reason, 503)
+    status = STATUSES.get(report.answer.reason, 503)
     return json_response(status, {"verdict": JOBS_QUESTION, **jobs_to_dict(report)}, report.age)
 
 
@@ -57,19 +57,20 @@ def _require_clusters(regions: Sequence[RegionJobs], clusters: Collection[str]) 
     return of_clusters(regions, clusters)
 
 
-def _parse_selection(request: Request) -> JobSelection:
+def parse_selection(request: Request) -> JobSelection:
+    """Return the jobs that a request selects. Raises HTTPError for a parameter that is probably misspelt."""
     for name in request.query_params:
         meant = _ALIASES.get(name.lower(), name)
         if meant != name:
             raise HTTPError(400, f"unknown parameter {name!r}; select with ?{meant}=NAME")
     return select_jobs(
-        job=_single_value(request, "job"),
-        namespace=_single_value(request, "namespace"),
-        region=_single_value(request, "region"),
+        job=single_value(request, "job"),
+        namespace=single_value(request, "namespace"),
+        region=single_value(request, "region"),
     )
 
 
-def _single_value(request: Request, name: str) -> str:
+def single_value(request: Request, name: str) -> str:
     """Return the value of a parameter, or an empty text if it is missing."""
     values = request.query_params.get(name)
     if values is None:

@@ -36,7 +36,7 @@ def responder(get_site: Callable[[], Site], clock: Clock, routes: Sequence[Route
             route = _find_route(request, routes_by_path)
             _validate_query(request, route)
             site = get_site()
-            if route.is_probe and site.own_agent:
+            if route.is_probe and route.has_default_agent and site.own_agent:
                 request = _with_default_agent(request, site.own_agent)
             if route.ends_rests and site.pacer:
                 await end_rests(site.pacer, site, request, clock())

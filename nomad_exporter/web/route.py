@@ -38,6 +38,8 @@ class Route:
     """Whether the route takes ``?agent``, so that the page of a machine links to it."""
     is_probe: bool = False
     """Whether the route is a health probe. Probes are also served at the separate listen addresses for probes."""
+    has_default_agent: bool = True
+    """Whether a probe that selects nothing is about the agent beside which the exporter runs, if there is one."""
     ends_rests: bool = False
     """Whether the clients that a request names need recent polls, even in a large fleet."""
     lane: str = ""

@@ -9,6 +9,7 @@ from nomad_exporter.agents.judge.reasons import Question
 from nomad_exporter.web.bridge import bridge
 from nomad_exporter.web.health import quorum, verdict
 from nomad_exporter.web.health_jobs import jobs
+from nomad_exporter.web.health_problems import problems
 from nomad_exporter.web.management import healthy, ready, reload
 from nomad_exporter.web.manual import reasons, runbooks
 from nomad_exporter.web.route import Route
@@ -82,6 +83,14 @@ _LINKED = (
         handler=jobs,
         summary="whether the jobs run as they should; ?job, ?namespace, ?cluster and ?region select",
         title="Verdict on jobs",
+    ),
+    _probe(
+        path="/health/problems",
+        handler=problems,
+        summary="all problems, with 503 if one is confirmed; ?severity, ?agent and those of /health/jobs select",
+        title="Problems",
+        lane=VERDICTS,
+        has_default_agent=False,
     ),
     Route(
         path="/sd",

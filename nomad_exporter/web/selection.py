@@ -32,12 +32,13 @@ def is_about_several_agents(site: Site, request: Request) -> bool:
     return site.store.size > 1 and len(request.query_params.get("agent", ())) != 1
 
 
-def select_agents(site: Site, request: Request, now: Instant) -> Entries:
+def select_agents(site: Site, request: Request, now: Instant, names: Collection[str] = ()) -> Entries:
     """Return the agents that the request names, without duplicates. Return all agents if it names none.
 
+    If ``names`` are given, they take the place of those in the request.
     Raises HTTPError for an unknown agent, and for a name that is ambiguous because ``?cluster`` is missing.
     """
-    names = request.query_params.get("agent")
+    names = names or request.query_params.get("agent", ())
     clusters = request.query_params.get("cluster", ())
     if not names:
         return site.store.entries()

@@ -40,6 +40,8 @@ from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
 from nomad_exporter.problems.events import ProblemChange
+from nomad_exporter.problems.findings import RECURRING
+from nomad_exporter.problems.report import LEAST_SEVERITIES, ProblemsReason
 from nomad_exporter.problems.traits import Fault
 from nomad_exporter.reports.report import CheckState
 from nomad_exporter.situation.events import CLUSTER_EVENT, VERDICT_KINDS
@@ -189,6 +191,9 @@ VALUES: Mapping[str, Iterable[str]] = {
     'nomad_problem_start_timestamp_seconds{severity="*"}': ("critical", "warning"),
     "/health/jobs details.not_checked: [*]": Aspect,
     "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),
+    "/health/problems reason: *": (*ProblemsReason, *SelectionReason),
+    "/health/problems?severity=*": LEAST_SEVERITIES,
+    'nomad_problem_start_timestamp_seconds{cause="*"}': (RECURRING,),
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),
     "/sd labels: *": target_group(Snapshot(AN_AGENT), AN_AGENT.address)["labels"],

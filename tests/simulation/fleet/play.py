@@ -67,16 +67,22 @@ class Outcome:
     firing: Firing
     series: int
     collected_nodes: int
+    probes: Mapping[int, str]
+    """The reason of ``/health/problems`` in each minute in which the exporter runs."""
 
 
 def play(plan: Plan, rules: Sequence[str], folder: Path, polls: Mapping[str, str] = COARSE_POLLS) -> Outcome:
     """Play a plan, and evaluate the texts of rule files on all scrapes. ``polls`` are settings of the exporter."""
     fleet = _Fleet(plan, folder, polls)
     prometheus = SimulatedPrometheus(rules, fleet.datacenter)
+    probes = {}
     try:
         for minute in range(1, 1 + round(plan.seconds / MINUTE)):
             fleet.run_until(minute * MINUTE)
             prometheus.scrape(FORMING_MINUTES + minute, fleet.get_page)
+            reason = fleet.ask_for_problems()
+            if reason:
+                probes[minute] = reason
     finally:
         fleet.stop()
     firing: defaultdict[Alert, dict[int, int]] = defaultdict(dict)
@@ -84,7 +90,8 @@ def play(plan: Plan, rules: Sequence[str], folder: Path, polls: Mapping[str, str
         counts = Counter(Alert(labels["alertname"], labels["severity"]) for labels in alerts)
         for alert, count in counts.items():
             firing[alert][minute - FORMING_MINUTES] = count
-    return Outcome(dict(firing), len(prometheus.series), plan.size + plan.count(Action.LAUNCH) - fleet.listed_nodes)
+    collected_nodes = plan.size + plan.count(Action.LAUNCH) - fleet.listed_nodes
+    return Outcome(dict(firing), len(prometheus.series), collected_nodes, probes)
 
 
 class _Fleet:
@@ -123,6 +130,12 @@ class _Fleet:
             return None
         response = respond(self._exporter, self._loop, path)
         return response.body.decode() if response.status_code == 200 else None
+
+    def ask_for_problems(self) -> str:
+        """Return the reason of ``/health/problems``, or an empty text if no exporter runs."""
+        if self._exporter is None:
+            return ""
+        return str(json.loads(respond(self._exporter, self._loop, "/health/problems").body)["reason"])
 
     def stop(self) -> None:
         """End the exporter with all its requests."""
