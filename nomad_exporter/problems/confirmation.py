@@ -13,7 +13,6 @@ from dataclasses import replace
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
-from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
 from nomad_exporter.problems.traits import Fault, Severity
 
@@ -54,7 +53,7 @@ def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:
 def _has_outlasted_patience(problem: Problem, now: float) -> bool:
     if problem.is_confirmed is not None:
         return problem.is_confirmed
-    if problem.kind is Kind.CLIENT_SILENT and problem.cause:
+    if problem.repeats_its_cause:
         return False  # Only its node shows whether a replacement can be expected.
     wait = problem.kind.value.wait
     if wait is None or problem.since is None:

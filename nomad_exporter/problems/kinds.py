@@ -213,7 +213,7 @@ class Kind(Enum):
     )
     RELOAD_FAILED = KindRow(
         Severity.WARNING, Fault.MONITORING, _NONE, Topic.ALONE, wait=120, normal_starts=ANY_NUMBER,
-        of_one="the exporter could not load its changed configuration", of_several="",
+        of_one="the exporter for {regions} could not load its changed configuration", of_several="",
     )
 
     DISCOVERY_FAILING = KindRow(
@@ -307,9 +307,6 @@ class Kind(Enum):
     def rank(self) -> int:
         """The position among all kinds. The worst kind has the rank 0."""
         return _RANKS[self]
-
-    # The default hash is computed in Python, and thousands of problems are looked up by their kinds.
-    __hash__ = object.__hash__
 
 
 _RANKS = {kind: rank for rank, kind in enumerate(Kind)}

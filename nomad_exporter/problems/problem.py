@@ -145,6 +145,11 @@ class Problem:
         return self.own_severity or self.kind.value.severity
 
     @property
+    def repeats_its_cause(self) -> bool:
+        """Whether the problem is only another view of its cause, as the silence of a client whose node is lost."""
+        return self.kind is Kind.CLIENT_SILENT and self.cause is not None
+
+    @property
     def is_urgent(self) -> bool:
         """Whether somebody must act now. For a job, that requires ``--verdict.critical-jobs`` to select the job."""
         if self.about.job is None:

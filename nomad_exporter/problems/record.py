@@ -41,6 +41,9 @@ class Case(NamedTuple):
     is_old: bool
     """Whether the exporter's first look has found the fault, so that it may have been confirmed before a restart."""
 
+    is_announced: bool = False
+    """Whether a step has reported the fault as confirmed, and so must report its end."""
+
     paused_at: Instant | None = None
     """When a recurring fault went away for the last time. None while the fault is present."""
 
@@ -121,20 +124,20 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     for key, problem in _leading_problems(problems).items():
         case = before.cases.get(key)
         if case is None or _is_superseded(case, problem):
-            cases[key] = Case(problem, _start_of(problem, now), is_old=before.first_look_began is not None)
-            was_confirmed = False
+            case = Case(problem, _start_of(problem, now), is_old=before.first_look_began is not None)
         else:
-            cases[key] = _continued(closed.pop(key), problem, now)
-            was_confirmed = bool(case.problem.is_confirmed)
-        if problem.is_confirmed and not was_confirmed:
+            case = _continued(closed.pop(key), problem, now)
+        if problem.is_confirmed and not case.is_announced and not problem.repeats_its_cause:
             confirmed.append(problem)
+            case = case._replace(is_announced=True)
+        cases[key] = case
 
     # The fault of a job does not end because its region cannot be read.
     unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
     unseen = [key for key, case in closed.items() if case.problem.about.job_key and case.problem.region in unread]
     cases = {key: closed.pop(key) for key in unseen} | cases
 
-    ended = [_end(case, now) for case in closed.values() if _is_worth_keeping(case.problem)]
+    ended = [_end(case, now) for case in closed.values() if case.is_announced or _is_worth_keeping(case.problem)]
     record = Record(
         at=now,
         problems=problems,
@@ -177,7 +180,7 @@ def _continued(case: Case, problem: Problem, now: Instant) -> Case:
     told = problem if _informativeness(problem) > _informativeness(case.problem) else case.problem
     began = min(case.began, _start_of(problem, now), key=lambda at: at.monotonic) if problem.returns else case.began
     paused_at = _instant_of(problem.last_seen, now) if problem.returns and problem.last_seen else None
-    return Case(told, began, case.is_old, paused_at)
+    return Case(told, began, case.is_old, case.is_announced, paused_at)
 
 
 def _informativeness(problem: Problem) -> tuple[int, ...]:
@@ -210,10 +213,10 @@ def _instant_of(wall: float, now: Instant) -> Instant:
 
 
 def _is_worth_keeping(problem: Problem) -> bool:
-    """Return whether a problem was more than a trace of normal work, or a moment in which something was unknown."""
-    if problem.is_confirmed:
-        return True
-    return not problem.is_excused and problem.severity is not Severity.UNKNOWN and problem.kind is not Kind.JOB_STARTING
+    """Return whether a problem says more than its cause, and was neither normal work nor a moment of doubt."""
+    if problem.repeats_its_cause or problem.is_excused:
+        return False
+    return problem.severity is not Severity.UNKNOWN
 
 
 def _end(case: Case, now: Instant) -> EndedProblem:

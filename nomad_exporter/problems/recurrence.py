@@ -105,8 +105,10 @@ def follow(
         courses[key] = _present(before.get(key), problem, now)
 
     absent = {}
-    for key in before.keys() - courses.keys():
-        course = _absent(before[key], now, was_confirmed=key in confirmed)
+    for key, old in before.items():
+        if key in courses:
+            continue
+        course = _absent(old, now, was_confirmed=key in confirmed)
         if _may_come_back(course, now):
             absent[key] = course
     # If a milder symptom outlasted the problem that stands for it, it would be reported after the repair.

@@ -13,9 +13,9 @@ PROBLEMS = {
     "NomadNoFailureTolerance": [Kind.NO_TOLERANCE],
     "NomadVotersMissing": [Kind.VOTERS_MISSING, Kind.NO_TOLERANCE],
     "NomadServerFailed": [Kind.SERVERS_FAILED, Kind.NO_TOLERANCE, Kind.CLUSTER_DEGRADED],
-    "NomadServersNotConverging": [Kind.GOSSIP_DIVERGES],
+    "NomadServersNotConverging": [Kind.GOSSIP_DIVERGES, Kind.AGENT_NOT_READY],
     "NomadRegionLost": [Kind.REGION_LOST],
-    "NomadGossipUnhealthy": [Kind.GOSSIP_UNHEALTHY],
+    "NomadGossipUnhealthy": [Kind.GOSSIP_UNHEALTHY, Kind.AGENT_NOT_READY],
     "NomadGossipEncryptionOff": [Kind.GOSSIP_UNENCRYPTED],
     "NomadAgentNotLive": [Kind.AGENT_SILENT, Kind.CLIENT_SILENT],
     "NomadLeaderContactLost": [Kind.AGENT_NOT_READY],
@@ -24,15 +24,15 @@ PROBLEMS = {
     "NomadNodeDisconnected": [Kind.NODE_DISCONNECTED],
     "NomadClientsNotReady": [Kind.NODE_LOST, Kind.NODE_DISCONNECTED, Kind.AGENT_NOT_READY],
     "NomadClientsIneligible": [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
-    "NomadClientsUnreachable": [Kind.CLIENT_UNREACHABLE],
+    "NomadClientsUnreachable": [Kind.CLIENT_UNREACHABLE, Kind.CLIENT_SILENT],
     "NomadDriverUnhealthy": [Kind.DRIVER_UNHEALTHY],
     "NomadExporterStalled": [Kind.AGENT_UNKNOWN, Kind.PROBLEMS_UNKNOWN],
     "NomadExporterReloadFailed": [Kind.RELOAD_FAILED],
     "NomadDiscoveryFailing": [Kind.NOT_DISCOVERED, Kind.DISCOVERY_FAILING],
     "NomadSeedsDown": [Kind.DISCOVERY_FAILING],
     "NomadAgentsRefused": [Kind.AGENTS_REFUSED],
-    "NomadPollFailing": [Kind.POLL_FAILING],
-    "NomadAllPollsFailing": [Kind.AGENT_UNKNOWN, Kind.CLUSTER_UNKNOWN],
+    "NomadPollFailing": [Kind.POLL_FAILING, Kind.CLUSTER_UNKNOWN],
+    "NomadAllPollsFailing": [Kind.NO_LEADER, Kind.AGENT_UNKNOWN],
     "NomadAclOff": [Kind.ACL_OFF],
     "NomadCertificateExpiring": [Kind.CERTIFICATE_EXPIRING],
     "NomadExporterCertificateExpiring": [Kind.EXPORTER_CERTIFICATE_EXPIRING],
@@ -43,7 +43,7 @@ PROBLEMS = {
     "NomadJobNotStarting": [Kind.JOB_STARTING, Kind.JOB_FAULTY],
     "NomadJobDegraded": [Kind.JOB_DEGRADED],
     "NomadJobUnplaceable": [Kind.JOB_UNPLACEABLE],
-    "NomadDeploymentFailed": [Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK],
+    "NomadDeploymentFailed": [Kind.DEPLOYMENT_FAILING, Kind.JOB_ROLLED_BACK, Kind.JOB_DOWN],
     "NomadDeploymentStuck": [Kind.DEPLOYMENT_STUCK],
     "NomadDeploymentAwaitsPromotion": [Kind.DEPLOYMENT_WAITS],
     "NomadBatchJobFailed": [Kind.BATCH_JOB_FAILED],
@@ -52,7 +52,10 @@ PROBLEMS = {
     "NomadJobsUnread": [Kind.JOBS_UNREAD],
     "NomadJobsIncomplete": [Kind.JOBS_INCOMPLETE, Kind.JOB_UNREAD, Kind.CHECKS_UNKNOWN],
 }
-"""The kinds of which one is present while an alert fires. tests/contract/test_incident_alerts.py plays many of them."""
+"""The kinds of which one is present while an alert fires. A worse problem of the same subject can replace the first.
+
+tests/contract/test_incident_alerts.py plays many of these alerts.
+"""
 
 _TELEMETRY = "It needs Nomad's telemetry, which only Prometheus reads."
 

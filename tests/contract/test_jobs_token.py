@@ -67,7 +67,7 @@ def served() -> Iterator[RecordingCluster]:
     [server] = server_setups(1, net=34)
     with socket.create_server((server.host, 0)) as unused:
         port = unused.getsockname()[1]
-    setups = [replace(setup, http=port) for setup in (server, *client_setups(1, [server]))]
+    setups = [replace(setup, http=port, acl=True) for setup in (server, *client_setups(1, [server]))]
     acl = Acl({TOKEN: MONITORING, JOBS_TOKEN: JOB_READING, RENEWED_TOKEN: JOB_READING})
     with running_loop() as loop:
         api = NomadApi(Cluster(setups, Timing(), 1, time.time() - 30), acl)

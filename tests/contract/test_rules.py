@@ -243,6 +243,8 @@ C1_IS_ALONE_IN_A_REGION = {
     key.replace('"global"', '"us"') if 'agent="c1"' in key else key: values for key, values in healthy().items()
 }
 
+S1_RECURS = flat("nomad_problem.*recurring", 1)
+
 WHOLE = [
     RuleTest("healthy cluster raises nothing", healthy(), {2: {}, 5: {}, 40: {}}),
     RuleTest("healthy cluster and a pair raise nothing", healthy() | healthy(SECOND), {2: {}, 5: {}, 40: {}}),
@@ -303,6 +305,31 @@ WHOLE = [
         "stalled polls of one agent are a warning",
         changed(healthy(), ("agent=.s2.*live.*reason=.ok", [("stale", 0)]), flat("agent=.s2.*exporter_stalled", 1)),
         {STALLED.fires: {(STALLED.alert, WARNING): 1}},
+    ),
+    RuleTest(
+        "stalled search for problems is a warning",
+        changed(healthy(), flat("nomad_problem.*problems_unknown", 1)),
+        {START + 1: {}, START + 3: {(STALLED.alert, WARNING): 1}},
+    ),
+    RuleTest(
+        "jobs token near its end is a warning",
+        changed(healthy(), flat("nomad_problem.*jobs_token_expiring", 1)),
+        {START + 2: {("NomadExporterTokenExpiring", WARNING): 1}},
+    ),
+    RuleTest(
+        "elections that restarts explain raise nothing",
+        changed(healthy(), CASES_BY_NAME["NomadLeaderFlapping warning"].changes[0]),
+        {15: {}, 20: {}},
+    ),
+    RuleTest(
+        "agent that keeps failing is one alert for a pair, although it responds at the moment",
+        changed(healthy() | healthy(SECOND), S1_RECURS),
+        {START + 1: NOT_LIVE.firing, 30: NOT_LIVE.firing},
+    ),
+    RuleTest(
+        "agent that keeps failing for only one exporter of a pair raises nothing",
+        changed(healthy(), S1_RECURS) | healthy(SECOND),
+        {START + 1: {}, 30: {}},
     ),
     RuleTest(
         "one agent that rejects its polls is only a warning",

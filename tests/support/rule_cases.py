@@ -243,6 +243,9 @@ ABSENT_AT_FIRST = (
     problem(_about("s2"), "agent_not_ready", member="s2", cause="leader_contact_lost"),
     problem(_about("s2"), "agent_not_ready", member="s2", cause="raft_apply_lag"),
     problem(_about("s3"), "agent_silent", member="s3"),
+    problem(_about("s1"), "agent_silent", member="s1", cause="recurring", nomad_fault="servers"),
+    problem('ABOUT,nomad_region="global"', "jobs_token_expiring"),
+    problem('ABOUT,nomad_region="unknown"', "problems_unknown"),
 )
 """Series that only appear during an incident."""
 

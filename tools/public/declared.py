@@ -40,7 +40,6 @@ from nomad_exporter.nodes.read.node import NODE_STATUSES
 from nomad_exporter.nomad.failures import FailureReason
 from nomad_exporter.nomad.models import MEMBER_STATUSES, RAFT_STATES, SUFFRAGES, Role
 from nomad_exporter.problems.events import ProblemChange
-from nomad_exporter.problems.findings import RECURRING
 from nomad_exporter.problems.report import LEAST_SEVERITIES, ProblemsReason
 from nomad_exporter.problems.traits import Fault
 from nomad_exporter.reports.report import CheckState
@@ -193,7 +192,6 @@ VALUES: Mapping[str, Iterable[str]] = {
     "/health/jobs reason: *": (VerdictReason.OK, *GapReason, *SelectionReason),
     "/health/problems reason: *": (*ProblemsReason, *SelectionReason),
     "/health/problems?severity=*": LEAST_SEVERITIES,
-    'nomad_problem_start_timestamp_seconds{cause="*"}': (RECURRING,),
     "details.basis: *": EvidenceSource,
     "event=restarted proof=*": ("refused", *PROOFS),
     "/sd labels: *": target_group(Snapshot(AN_AGENT), AN_AGENT.address)["labels"],

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import closing
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
@@ -11,9 +13,10 @@ from nomad_exporter.agents.snapshot import Snapshot
 from nomad_exporter.app.subjects import subjects
 from nomad_exporter.config.model import build_config
 from nomad_exporter.nodes.read.model import Nodes
+from nomad_exporter.nomad.agent import Secret
 from nomad_exporter.nomad.failures import Failure, FailureReason
 from nomad_exporter.nomad.session import Session
-from nomad_exporter.nomad.sources import SELF
+from nomad_exporter.nomad.sources import SELF, Reply
 from nomad_exporter.regions.listing import Listing
 from tests.support.answers import AGENT
 from tests.support.job_server import JobServer, allocation
@@ -21,11 +24,12 @@ from tests.support.pages import recorded
 from tests.support.recordings import situation
 from tests.support.regions import ANY_SERVER, CONFIG
 from tests.support.scraping import parse_page
-from tests.support.simulated_exporter import RecordedTransport, SimulatedExporter
+from tests.support.simulated_exporter import START, RecordedTransport, SimulatedExporter
 
 pytestmark = pytest.mark.no_cover  # The simulation runs on greenlets.
 
 LEADER = "2.0.5/healthy/s2-leader"
+DAY = 86400
 
 
 class ExporterOfClusters(SimulatedExporter):
@@ -60,6 +64,28 @@ def test_reload_that_ends_the_reads_of_one_cluster_discards_its_failure(monkeypa
         exporter.reload()
 
         assert exporter.agents_with_failing_jobs() == {"a"}
+
+
+def test_jobs_token_near_its_end_is_a_problem(monkeypatch):
+    get = RecordedTransport.get
+    server = JobServer()
+    validity = {"CreateTime": START - 30 * DAY, "ExpirationTime": START + DAY}
+    description = json.dumps({key: datetime.fromtimestamp(time, UTC).isoformat() for key, time in validity.items()})
+
+    def answer(transport, path, *arguments, with_jobs_token=False, **options):
+        if path.startswith("/v1/acl/token/self") and with_jobs_token:
+            return Reply(200, description.encode())
+        if path.startswith(("/v1/jobs", "/v1/deployments", "/v1/evaluations", "/v1/allocations")):
+            return server.send(path, *arguments, **options)
+        return get(transport, path, *arguments, **options)
+
+    monkeypatch.setattr(RecordedTransport, "get", answer)
+    monkeypatch.setattr(RecordedTransport, "jobs_token", Secret("22222222-70ce-4aaa-bbbb-0123456789ab"))
+    with closing(ExporterOfClusters({"a": situation("1.10.5/acl/agent-and-node-read")})) as exporter:
+        exporter.run(100.0)
+        report = json.loads(exporter.get("/health/problems").body)
+
+    assert "jobs_token_expiring" in [problem["kind"] for problem in report["problems"]]
 
 
 @pytest.mark.parametrize(("age", "missing"), [(1.0, ()), (3600.0, ("c1",))])

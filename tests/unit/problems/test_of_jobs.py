@@ -114,6 +114,13 @@ def test_gap_has_its_cause_and_its_remedy(reason):
     assert (problem.message, problem.remedy.advice) == ("The jobs have no verdicts, because the cause.", "The remedy.")
 
 
+@pytest.mark.parametrize(("was_read", "kind"), [(False, Kind.JOBS_NOT_MONITORED), (True, Kind.JOBS_UNREAD)])
+def test_token_that_may_not_list_jobs_is_a_fault_if_it_could_before(was_read, kind):
+    [problem] = problems_of(jobs=[replace(gap(GapReason.NOT_MONITORED), was_read=was_read)])
+
+    assert problem.kind is kind
+
+
 def test_fault_outlasts_the_read_that_showed_it():
     last = read(given_up(), unread(), deploying(name="shop/api"))
 

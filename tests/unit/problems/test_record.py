@@ -145,16 +145,19 @@ def test_reboots_do_not_push_a_confirmed_problem_out_of_the_ended_ones():
         pytest.param(10, 60, 215, id="fourth start"),
         pytest.param(150, 50, 405, id="third start after five minutes"),
         pytest.param(10, 280, 875, id="every five minutes"),
-        pytest.param(5, 5, 215, id="pauses too short to count"),
     ],
 )
 def test_fault_that_keeps_coming_back_is_one_confirmed_problem(bad, good, seconds):
     recording = Recording().repeat(40, bad, good, SILENT)
 
     assert recording.first_confirmation == seconds
-    assert recording.events == [("problem_confirmed", "agent_silent")] or good < recurrence.FLICKER
+    assert recording.events == [("problem_confirmed", "agent_silent")]
     [listed] = recording.record.problems
     assert (listed.is_confirmed, listed.since.time, recording.ended) == (True, NOW.wall + STEP, [])
+
+
+def test_pauses_of_a_single_poll_do_not_restart_the_wait():
+    assert Recording().repeat(40, 5, 5, SILENT).first_confirmation == 215
 
 
 def test_recurring_problem_says_how_often_it_came_back_and_ends_once():
@@ -211,13 +214,22 @@ def test_recurring_problem_stands_for_its_milder_symptoms_also_as_a_cause():
 
 def test_only_the_cause_recurs_and_its_effect_has_one_ended_problem():
     lost = problem(Kind.NODE_LOST, "c1", is_confirmed=False)
-    silent = problem(Kind.CLIENT_SILENT, "c1")
+    down = of_job(Kind.JOB_DOWN, is_confirmed=False)
     recording = Recording()
     for _ in range(8):
-        recording.run(20, silent).run(100, lost, replace(silent, cause=lost)).run(STEP, silent).run(50)
+        recording.run(20, down).run(100, lost, replace(down, cause=lost)).run(STEP, down).run(50)
 
     assert [each.kind for each in recording.record.problems] == [Kind.NODE_LOST]
-    assert [kind for kind, _ in recording.ended] == [Kind.CLIENT_SILENT]
+    assert [kind for kind, _ in recording.ended] == [Kind.JOB_DOWN]
+
+
+def test_lost_client_has_one_name_and_does_not_end_when_its_polls_do():
+    lost = problem(Kind.NODE_LOST, "c1", is_confirmed=True)
+    silent = problem(Kind.CLIENT_SILENT, "c1")
+
+    recording = Recording().run(20, silent).run(900, lost, replace(silent, cause=lost)).run(60, lost)
+
+    assert (recording.events, recording.ended) == ([("problem_confirmed", "node_lost")], [])
 
 
 def test_memory_of_absent_problems_is_limited(monkeypatch):

@@ -50,7 +50,7 @@ def test_paths_are_those_of_the_contract() -> None:
     assert sorted(route.path for route in ROUTES) == sorted(
         [
             *("/", "/-/healthy", "/-/ready", "/-/reload", "/health", "/metrics", "/reasons", "/runbooks"),
-            *("/sd", "/v1/agent/health", "/health/jobs", *verdicts),
+            *("/sd", "/v1/agent/health", "/health/jobs", "/health/problems", *verdicts),
             *("/jobs", "/machines", "/search"),
         ]
     )
