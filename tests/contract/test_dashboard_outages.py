@@ -97,7 +97,7 @@ def test_no_alert_is_good_news_only_if_the_rules_are_loaded(expect):
         (f'nomad_job_state{{{WEB}, condition="down"}}', "Jobs down"),
         (f'nomad_job_state{{{WEB}, condition="starting"}}', "Jobs down"),
         (f'nomad_job_state{{{WEB}, condition="degraded"}}', "Jobs impaired"),
-        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Nodes down"),
+        (f'nomad_node_condition{{{EAST}, condition="lost"}}', "Clients lost"),
         (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="critical"}}', "Alerts"),
         (f'ALERTS{{{EAST}, alertname="NomadAclOff", alertstate="firing", severity="my-own"}}', "Alerts"),
     ],

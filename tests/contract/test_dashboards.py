@@ -244,7 +244,7 @@ def test_fleet_counts_only_the_nodes_that_are_missed(condition, number, tmp_path
         f'nomad_cluster_nodes{{{region}, status="down", eligible="true"}}': 1,
     }
 
-    expect("Nomad / Fleet / Clusters, the worst first / Nodes down", series, {f"{{{region}}}": number}, tmp_path)
+    expect("Nomad / Fleet / Clusters, the worst first / Clients lost", series, {f"{{{region}}}": number}, tmp_path)
 
 
 def test_queries_use_only_what_nomad_exports():

@@ -10,7 +10,7 @@ import pytest
 from nomad_exporter.jobs.judge.states import Condition
 from tests.support.dashboards import GAP, assert_results, readings
 from tools.dashboards.job_state import COVERAGE_STATES
-from tools.dashboards.shared.jobs import CONDITIONS, PROBLEMS, RANKS, UNKNOWN_JOBS
+from tools.dashboards.shared.jobs import CONDITIONS, NOT_ACTIVE, PROBLEMS, RANKS, UNKNOWN_JOBS, WITHOUT_RESULT
 
 Series = Mapping[str, float]
 """Values by the name and the labels of their series."""
@@ -80,6 +80,14 @@ def test_exporter_that_has_not_read_a_job_adds_nothing(expect: Expect) -> None:
     expect(
         view("a", "running", "ok", 3) | view("b", "unread", "unknown", 3),
         {**tiles("OK"), "State of all jobs / Condition": {f'{{{WEB}, state="running"}}': RANKS[Condition.OK]}},
+    )
+
+
+@pytest.mark.parametrize(("state", "shown"), [("scheduled", WITHOUT_RESULT), ("stopped", NOT_ACTIVE)])
+def test_job_that_the_status_page_does_not_count_is_not_ok(expect: Expect, state: str, shown: str) -> None:
+    expect(
+        view("a", state, "ok", 0),
+        {"OK": {"{}": 0}, "State of all jobs / Condition": {f'{{{WEB}, state="{state}"}}': RANKS[shown]}},
     )
 
 

@@ -92,7 +92,7 @@ def test_causes_come_before_their_effects(tmp_path):
         problem("poll_failing", "monitoring", agent="c2"),
     ]
     series = {name: position for position, each in enumerate(in_order) for name in each}
-    results = {f'{{query="{letter}"}}': 1000 * position for position, letter in enumerate("ABDEFGIN")}
+    results = {f'{{query="{letter}"}}': 1000 * position for position, letter in enumerate("ABDEFGJO")}
 
     assert_results(series, {f"sum by (query) ({FLEET_ROWS})": results}, tmp_path)
 

@@ -183,14 +183,17 @@ def clients_by_state(matcher: str) -> str:
     return f"sum by (state) (max by ({CLUSTER}, state) (sum without (filter) ({by_filter}) or {clients}))"
 
 
+CLIENT_STATES = {"ready": "ready", "not_ready": "not ready", "not_live": "not responding"}
+"""The name that the status page has for each value of the label ``state``."""
+
 CLIENTS = Row(
     "Clients",
     [
         graph(
             "Clients",
             "Monitored clients by state.",
-            {"ready": clients_by_state('state="ready"'), "{{state}}": clients_by_state('state!="ready"')},
-            colors={"ready": Color.GOOD, "not_ready": Color.WARNING, "not_live": Color.BAD},
+            {name: clients_by_state(f'state="{state}"') for state, name in CLIENT_STATES.items()},
+            colors={"ready": Color.GOOD, "not ready": Color.WARNING, "not responding": Color.BAD},
             needs=needs.CLIENT,
             width=24,
         )

@@ -16,7 +16,7 @@ from tools.dashboards.shared.clusters import BY_URGENCY, STATE
 
 NOT_OK = f"{clusters.CLUSTERS_WITH_SERVERS} unless on ({CLUSTER}) {clusters.in_state('ok')}"
 
-NODES_DOWN = f"""min by ({CLUSTER}) (
+CLIENTS_LOST = f"""min by ({CLUSTER}) (
   count by (job, instance, {CLUSTER}) (nomad_node_condition{{condition=~"lost|disconnected"}})
   or 0 * count by (job, instance, {CLUSTER}) (nomad_cluster_nodes)
 )"""
@@ -76,7 +76,7 @@ TILES = [
 CLUSTERS = table(
     "Clusters, the worst first",
     "Click a name or a count to see the cause. Since is when the control plane was last OK. "
-    "Drained and replaced nodes do not count as down. Alerts needs the rule files.",
+    "Clients lost includes disconnected clients, but not drained or replaced ones. Alerts needs the rule files.",
     [
         Label("Cluster", "nomad_cluster", link=TO_CLUSTER),
         clusters.REGION_COLUMN,
@@ -84,12 +84,12 @@ CLUSTERS = table(
         since('nomad_cluster_state{state="ok"}', CLUSTER, NOT_OK),
         Value("Tolerance", clusters.TOLERANCE, steps=clusters.TOLERANCE_STEPS, link=TO_SERVERS),
         Value("Clients not ready", clusters.CLIENTS_NOT_READY, steps=NONE_IS_GOOD, link=TO_CLIENTS),
-        Value("Nodes down", NODES_DOWN, steps=NONE_IS_GOOD, link=TO_CLUSTER),
+        Value("Clients lost", CLIENTS_LOST, steps=NONE_IS_GOOD, link=TO_CLUSTER),
         Value("Jobs down", jobs_by_cluster(jobs.DOWN_JOBS), steps=ANY_IS_BAD, link=TO_JOBS),
         Value("Jobs impaired", jobs_by_cluster(jobs.IMPAIRED_JOBS), steps=NONE_IS_GOOD, link=TO_JOBS),
         Value("Alerts", ALERTS, steps=NONE_IS_GOOD),
     ],
-    sort=["Control plane", "Jobs down", "Nodes down", "Alerts"],
+    sort=["Control plane", "Jobs down", "Clients lost", "Alerts"],
     height=6,
 )
 

@@ -13,7 +13,7 @@ from tools.dashboards.panels.frame import BELOW, NONE_IS_GOOD, Steps
 from tools.dashboards.panels.graphs import graph
 from tools.dashboards.panels.tables import AllClear, Label, Value, table
 from tools.dashboards.panels.tiles import problem_tile, tile, worst_tile
-from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, single, with_label
+from tools.dashboards.queries import CLUSTER, JOB, Parts, limited, one_of, single, with_label
 from tools.dashboards.shared import jobs, needs, problems
 from tools.dashboards.shared.jobs import (
     CONDITIONS,
@@ -70,8 +70,9 @@ TILES = [
     count_tile(Condition.FAULTY, "Jobs with a failed or stuck deployment, periodic run or batch run."),
     tile(
         "OK",
-        "Jobs without a known fault, including stopped jobs. Service checks count only where they are monitored.",
-        f"count({in_condition(Condition.OK)}) or 0 * group({jobs.ALL_READ})",
+        "Jobs that work. Stopped jobs and periodic jobs without a result are not counted. Service checks count only "
+        "where they are monitored.",
+        f"count({jobs.WORKING_JOBS}) or 0 * group({jobs.ALL_READ})",
         needs=needs.JOBS,
         width=3,
     ),
@@ -89,7 +90,13 @@ TILES = [
 
 ANY_IS_UNKNOWN: Steps = {BELOW: Color.GOOD, 1: Color.UNKNOWN}
 
-RANKED = numbered("nomad_job_state", "condition", CONDITIONS, only=Condition)
+IN_SERVICE = f"nomad_job_state{{{jobs.IN_SERVICE}}}"
+
+RANKED = numbered(IN_SERVICE, "condition", CONDITIONS, only=Condition)
+
+NOT_WORKING = " or ".join(
+    f"{RANKS[name]} * nomad_job_state{{{one_of('state', states)}}}" for name, states in jobs.NOT_WORKING.items()
+)
 
 UNKNOWN_REGIONS: Parts = {
     "A row for each region whose jobs no exporter can list.": f"{RANKS[UNKNOWN_JOBS]} * {UNLISTED_REGIONS}"
@@ -97,6 +104,7 @@ UNKNOWN_REGIONS: Parts = {
 
 CONDITION: Parts = {
     "The worst view of each job.": single(f"max by ({JOB}, state) ({RANKED})", by=JOB),
+    "The other jobs.": f"max by ({JOB}, state) ({NOT_WORKING}) unless on ({JOB}) {IN_SERVICE}",
     **UNKNOWN_REGIONS,
 }
 
@@ -173,7 +181,7 @@ def time_column(title: str, seconds: str) -> Value:
     return Value(title, f"1000 * max by ({JOB}) ({seconds})", units.DateTimeFromNow)
 
 
-def periodic_jobs(condition: Condition, matcher: str) -> str:
+def periodic_jobs(condition: str, matcher: str) -> str:
     """Return the rank of ``condition`` for the periodic jobs whose state has the ``matcher``."""
     states = limited(f"nomad_job_state{{{matcher}}}", JOB, 'nomad_job_info{kind="periodic"}')
     return f"{RANKS[condition]} * group by ({JOB}) ({states})"
@@ -181,7 +189,11 @@ def periodic_jobs(condition: Condition, matcher: str) -> str:
 
 PERIODIC_CONDITION: Parts = {
     "Periodic jobs that are not read.": periodic_jobs(Condition.UNKNOWN, 'condition="unknown"'),
-    "Periodic jobs without a fault.": periodic_jobs(Condition.OK, 'condition="ok"'),
+    "Periodic jobs whose last run has not failed.": periodic_jobs(Condition.OK, jobs.WORKING),
+    **{
+        f'Periodic jobs that are "{name}".': periodic_jobs(name, one_of("state", states))
+        for name, states in jobs.NOT_WORKING.items()
+    },
     "Periodic jobs with a fault.": periodic_jobs(Condition.FAULTY, 'condition!~"ok|unknown"'),
     **UNKNOWN_REGIONS,
 }

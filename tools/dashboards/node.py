@@ -105,6 +105,7 @@ NOW = Row(
             "The worst state in the table below. The other tiles leave out the machines that have no telemetry.",
             MACHINE_STATE,
             MACHINE_STATES,
+            width=5,
         ),
         problem_tile(
             "Pending allocations",
@@ -135,6 +136,7 @@ NOW = Row(
             unit=units.PercentUnit,
             steps=DISK_STEPS,
             needs=needs.NODE_TELEMETRY,
+            width=3,
         ),
         table(
             "Nodes, the worst first",

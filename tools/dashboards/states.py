@@ -75,7 +75,7 @@ AGENT_STATES: States = {
     "leader": State("Leader", Color.LEADER),
     "ready": State("Ready", Color.GOOD),
     "not_ready": State("Not ready", Color.WARNING),
-    "not_live": State("Not live", Color.BAD),
+    "not_live": State("Not responding", Color.BAD),
 }
 
 NODE_CONDITIONS: States = {

@@ -76,7 +76,7 @@ def build_machine_page(site: Site, machine: Machine, situation: Situation, *, ha
     keys = [(machine.region.cluster, name) for name in machine.names]
     return MachinePage(
         row=machine_row(machine, situation),
-        tone=tone_with_problems(machine.status.tone, list(filter(is_about_machine, problems))),
+        tone=tone_with_problems(machine.tone, list(filter(is_about_machine, problems))),
         problems=faults,
         notices=notices,
         ended=list_ended(ended, now, **options),

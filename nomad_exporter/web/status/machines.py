@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.evaluate import Evaluation
+from nomad_exporter.agents.judge.tone import Tone
 from nomad_exporter.nodes.judge.verdict import JudgedNode, JudgedNodes
 from nomad_exporter.nomad.agent import UNKNOWN_REGION, RegionKey
 from nomad_exporter.nomad.models import Role
@@ -50,6 +51,11 @@ class Machine(NamedTuple):
         if self.node:
             return roles | _ONLY_CLIENT
         return roles or _ONLY_SERVER
+
+    @property
+    def tone(self) -> Tone | None:
+        """The colour of the machine in the HTML. The problem of one dead machine is a warning, and so is amber."""
+        return Tone.WARN if self.status.is_fault else self.status.tone
 
     @property
     def names(self) -> tuple[str, ...]:

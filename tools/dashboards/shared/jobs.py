@@ -6,11 +6,14 @@ job yet does not count.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from grafana_foundation_sdk.cog.builder import Builder
 from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.jobs.judge.states import Condition
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.situation.statuses import BY_JOB_STATE, JobStatus
 from tools.dashboards.links import row_link, tile_link
 from tools.dashboards.panels.frame import ANY_IS_BAD
 from tools.dashboards.panels.tables import Label
@@ -23,8 +26,13 @@ from tools.dashboards.states import Color, State, States
 UNKNOWN_JOBS = "Jobs unknown"
 """What a table says in the row of a region whose jobs no exporter can list."""
 
+WITHOUT_RESULT = "Without result"
+NOT_ACTIVE = "Not active"
+
 CONDITIONS: States = {
     Condition.UNKNOWN: State("Unknown", Color.UNKNOWN),
+    WITHOUT_RESULT: State(WITHOUT_RESULT, Color.UNKNOWN),
+    NOT_ACTIVE: State(NOT_ACTIVE, Color.UNKNOWN),
     Condition.OK: State("OK", Color.GOOD),
     UNKNOWN_JOBS: State(UNKNOWN_JOBS, Color.UNKNOWN),
     Condition.FAULTY: State("Faulty", Color.NOTICE),
@@ -35,6 +43,20 @@ CONDITIONS: States = {
 """Of two views of a job, the later one counts."""
 
 RANKS = {condition: rank for rank, condition in enumerate(CONDITIONS)}
+
+_NOT_COUNTED = {state: status for state, status in BY_JOB_STATE.items() if not status.is_in_service}
+
+NOT_WORKING: Mapping[str, Sequence[str]] = {
+    WITHOUT_RESULT: [state for state, status in _NOT_COUNTED.items() if status is JobStatus.WITHOUT_RESULT],
+    NOT_ACTIVE: [state for state, status in _NOT_COUNTED.items() if status is not JobStatus.WITHOUT_RESULT],
+}
+"""The states that have the condition ``ok``, but that the status page shows in grey and does not count as OK."""
+
+IN_SERVICE = f'state!~"{"|".join(_NOT_COUNTED)}"'
+"""The matcher for all other states."""
+
+WORKING = f'condition="ok", {IN_SERVICE}'
+"""The matchers for the jobs that the status page counts as OK."""
 
 PROBLEMS = (Condition.DOWN, Condition.STARTING, Condition.DEGRADED, Condition.FAULTY)
 
@@ -51,6 +73,10 @@ def in_condition(*conditions: Condition) -> str:
 
 DOWN_JOBS = in_condition(Condition.DOWN, Condition.STARTING)
 """The jobs with a task group that runs nowhere. A job can alternate between down and starting."""
+
+_WITH_PROBLEM = f"nomad_job_state{{{one_of('condition', PROBLEMS)}}}"
+
+WORKING_JOBS = f"group by ({JOB}) (nomad_job_state{{{WORKING}}} unless on ({JOB}) {_WITH_PROBLEM})"
 
 IMPAIRED_JOBS = in_condition(Condition.DEGRADED, Condition.FAULTY)
 

@@ -11,6 +11,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
+from nomad_exporter.problems.findings import RECURRING
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
@@ -66,8 +67,14 @@ _REFUTABLE = (*OUTAGES, *_WEAK, Kind.CLUSTER_UNKNOWN, Kind.NODES_UNREAD, Kind.JO
 _OF_AGENTS = "(agent|client)_.+"
 """The pattern of the kinds that are refuted if another exporter sees the agent ready."""
 
-_UNLESS_READY = f"unless on ({AGENT}) nomad_agent_ready == 1"
+_OF_ANY_AGENT = _problems(f'kind=~"{_OF_AGENTS}"')
+
+# The exporter that reports a recurring fault sees the agent ready during each pause.
+_UNLESS_READY = f"unless on ({AGENT}) (nomad_agent_ready == 1 unless on (job, instance, {AGENT}) {_OF_ANY_AGENT})"
 _UNLESS_DOWN = f"unless on ({AGENT}) {_of_kinds(Kind.NODE_LOST, Kind.NODE_DISCONNECTED)}"
+
+_SILENT_CLIENTS = _problems(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause!="{RECURRING}"')
+_RECURRING_CLIENTS = _problems(f'kind="{Kind.CLIENT_SILENT.label}"', f'cause="{RECURRING}"')
 
 _OF_JOBS = _problems('nomad_job!=""')
 _OF_NODES = _problems('agent!=""', f'kind!~"{_OF_AGENTS}"', 'nomad_fault!="monitoring"')
@@ -107,12 +114,13 @@ _ALL_ROWS: Parts = {
         f"{_of_kinds(*_WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
     # The exporter may know a node only from the servers' list, and then the dashboard Client does not have it.
-    "Nodes and their drivers.": _agent_rows(_OF_NODES, "cluster"),
+    "Nodes, their drivers, and the certificates and settings of agents.": _agent_rows(_OF_NODES, "cluster"),
     "Other problems of whole regions.": _region_rows(_OTHERS_OF_REGIONS),
     **_JOBS,
     "Clients that respond to no exporter. A node that is down has its row already.": _agent_rows(
-        f"{_of_kinds(Kind.CLIENT_SILENT)} {_UNLESS_READY} {_UNLESS_DOWN}", "client"
+        f"{_SILENT_CLIENTS} unless on ({AGENT}) nomad_agent_ready == 1 {_UNLESS_DOWN}", "client"
     ),
+    "Clients that stop responding again and again.": _agent_rows(f"{_RECURRING_CLIENTS} {_UNLESS_DOWN}", "client"),
     "Agents that no exporter sees ready.": _agent_rows(f"{_of_kinds(Kind.AGENT_NOT_READY)} {_UNLESS_READY}", "cluster"),
     **_UNREAD_JOBS,
     "Regions whose nodes no exporter can list.": _region_rows(

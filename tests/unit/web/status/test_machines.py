@@ -58,7 +58,7 @@ def test_lost_client_keeps_its_row_and_its_page_when_it_is_no_longer_polled():
     assert "c2" not in watcher.run(2).names
     assert statuses(page_of(watcher))["c2"] == "lost"
     text = text_of(page_of(watcher, "/?agent=c2"))
-    assert "c2 ✖ lost" in text
+    assert "c2 ▲ lost" in text
     assert "nomad node status" in text
     assert "does not poll this client" in text
 
@@ -106,7 +106,7 @@ def test_node_with_the_name_of_another_agent_has_a_page_of_its_own():
     links = set(re.findall(r'href="\./(\?agent=[^"]*)"', html_of(site)))
 
     titles = {re.search("<title>(.*?)</title>", html_of(site, f"/{link}"))[1] for link in links}
-    assert titles == {"✖ a1: lost", "✔ a1: ready"}
+    assert titles == {"▲ a1: lost", "✔ a1: ready"}
 
 
 @pytest.mark.no_cover

@@ -95,7 +95,7 @@ def test_dead_agent_has_reason_and_remedy() -> None:
 
     assert f"▲ s1 does not respond warning s1 for 0s · {verdict.message} What to do: {verdict.remedy}" in text_of(page)
     assert '<a href="reasons#unresponsive">What this means</a>' in page
-    assert rows_of(page, "Machines")[0][:2] == ["s1", "✖ not responding"]
+    assert rows_of(page, "Machines")[0][:2] == ["s1", "▲ not responding"]
 
 
 def test_unpolled_agent_is_unknown() -> None:
