@@ -24,6 +24,10 @@ SCRAPE_SECONDS = 30
 
 _TEAM_ROUTE = re.compile(rf'^ *# - matchers: .*meta_team="{TEAM}".*\n(?: *#   .*\n)+', re.MULTILINE)
 
+PROBE_IS_OK = "200"
+
+_PATHS = ("/", "/metrics", "/health/jobs", "/health/problems")
+
 
 class Programs(NamedTuple):
     """The commands that start the monitoring."""
@@ -118,6 +122,11 @@ class Monitoring:
         page = self._get(self._ports.exporter, "/metrics").text
         return set(re.findall(r"^nomad_problem_start_timestamp_seconds\{.*", page, re.MULTILINE))
 
+    def probe(self) -> set[str]:
+        """Return the status of ``/health/problems``, with the message if that is a no."""
+        response = self._get(self._ports.exporter, "/health/problems")
+        return {PROBE_IS_OK if response.ok else f"{response.status_code} {response.json()['message']}"}
+
     def states(self) -> set[str]:
         """Return each job with its state, as ``job state``."""
         page = self._get(self._ports.exporter, "/metrics").text
@@ -133,7 +142,7 @@ class Monitoring:
 
     def leaks(self) -> set[str]:
         """Return the exporter's outputs that show the secret."""
-        outputs = {path: self._get(self._ports.exporter, path).text for path in ("/", "/metrics", "/health/jobs")}
+        outputs = {path: self._get(self._ports.exporter, path).text for path in _PATHS}
         url = f"http://{HOST}:{self._ports.exporter}/"
         outputs["the page for browsers"] = send("GET", url, headers={"Accept": "text/html"}).text
         outputs["the log"] = self._cluster.programs["exporter"].log.read_text()

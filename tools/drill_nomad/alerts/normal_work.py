@@ -54,7 +54,7 @@ def normal_work(minutes: float) -> Scenario:
         submit(parameterized(batch(task("sleep 20"))), "-on-demand"),
         _until_deployed,
     )
-    incident = AlertIncident("work", Told(), before=before, after=(work,), clients=_BUSY_CLIENTS)
+    incident = AlertIncident("work", Told(), before=before, after=(work,), clients=_BUSY_CLIENTS, is_normal_work=True)
     return Scenario(
         NORMAL_WORK,
         (incident,),

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from tools.drill_nomad import leftovers
 from tools.drill_nomad.agents import Layout
-from tools.drill_nomad.alerts.monitoring import SCRAPE_SECONDS, Monitoring, Programs
+from tools.drill_nomad.alerts.monitoring import PROBE_IS_OK, SCRAPE_SECONDS, Monitoring, Programs
 from tools.drill_nomad.alerts.notifications import Notification, find_misses, share_out
 from tools.drill_nomad.alerts.scenario import AlertIncident, Scenario
 from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
@@ -175,7 +175,7 @@ def _watch(
             cluster.check_programs()
             _raise_first_error(futures)
             timeline.sample(state=monitoring.states, read=monitoring.reads, leak=monitoring.leaks)
-            timeline.sample(problem=monitoring.problems, alert=monitoring.alerts)
+            timeline.sample(problem=monitoring.problems, alert=monitoring.alerts, probe=monitoring.probe)
             time.sleep(SAMPLE_SECONDS)
         _raise_first_error(futures)
         timeline.note("the scenario ends")
@@ -211,6 +211,10 @@ def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notifi
     misses = [*find_misses(incident.told, notifications, stage.began), *stage.misses]
     forbidden = {f"{job} {state}" for job in stage.subjects for state in incident.never}
     misses.extend(f"the exporter has reported {each}" for each in sorted(forbidden & timeline.ever["state"]))
+    if incident.is_normal_work:
+        misses.extend(
+            f"/health/problems has answered {each}" for each in sorted(timeline.ever["probe"] - {PROBE_IS_OK})
+        )
     if SECRET in repr(notifications):
         misses.append("a notification shows the secret")
     return Result(incident.name, stage.began, notifications, misses, stage.seen)

@@ -29,6 +29,8 @@ class AlertIncident:
     needs_consul: bool = False
     never: tuple[str, ...] = ()
     """The states that the exporter must never report for the incident's jobs."""
+    is_normal_work: bool = False
+    """Whether ``/health/problems`` must answer 200 all the time."""
 
 
 @dataclass(frozen=True, slots=True)
