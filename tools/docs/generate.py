@@ -36,6 +36,7 @@ from tools.docs.exporter import (
 from tools.docs.markdown import format_table
 from tools.docs.runbooks import to_html, to_text
 from tools.docs.simulator import faults, incidents, job_faults
+from tools.docs.waits import waits
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
 WEB = DOCS.parent / "nomad_exporter/web"
@@ -72,7 +73,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], str]]] = {
     "performance.md": {"limits": limits},
     "benchmarks.md": {"internal limits": internal_limits},
     "metrics.md": {"essential metrics": essential_metrics, "metrics": metrics},
-    "problems.md": {"kinds": problem_kinds},
+    "problems.md": {"waits": waits, "kinds": problem_kinds},
     "jobs.md": {"states": job_states, "causes": job_causes},
     "troubleshooting.md": {
         "mistakes": mistakes,

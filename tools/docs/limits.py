@@ -30,6 +30,7 @@ from nomad_exporter.nomad.client import ages, credentials, exchange, resolver, s
 from nomad_exporter.nomad.decoding import TEXT_LIMIT
 from nomad_exporter.nomad.session import Request
 from nomad_exporter.nomad.sources import agent_self, autopilot, format_size, health, members
+from nomad_exporter.problems import record, recurrence
 from nomad_exporter.schedule import timetable
 from nomad_exporter.situation import pace
 from nomad_exporter.web import management, responder
@@ -100,6 +101,16 @@ LIMITS = (
         "dispatched runs of a job that are judged",
         f"{dispatched.RUNS_LIMIT} ended and {dispatched.RUNS_LIMIT} active",
         "the older ended runs and the newer active runs are left out",
+    ),
+    Limit(
+        "[ended problems](problems.md#when-a-problem-ends) of the last day",
+        f"{record.MAX_ENDED:,}",
+        "the oldest are forgotten, first those that were never confirmed",
+    ),
+    Limit(
+        "problems that are remembered because they may [come back](problems.md#faults-that-keep-coming-back)",
+        f"{recurrence.MAX_ABSENT:,}",
+        "those that have been away longest are forgotten",
     ),
     Limit(
         "lost nodes of a region that discovery polls",

@@ -48,7 +48,7 @@ _BY_STATE: Mapping[JobState, float] = {
 }
 """The waits that depend only on the state. A state that has no wait, such as ``replacing``, is never confirmed."""
 
-_WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0, Cause.PRESTART_WAITING: 145.0}
+WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0, Cause.PRESTART_WAITING: 145.0}
 """What is added to ``START_PATIENCE``. A prestart task may migrate a database, so it gets about five minutes in all."""
 
 
@@ -94,7 +94,7 @@ def _is_lasting_loop(judged: JudgedJob, read_at: float, now: float) -> bool:
 def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:
     verdict = judged.verdict
     if verdict.state is JobState.NOT_STARTING:
-        return _WHILE_NOT_STARTING.get(verdict.cause, REPAIR)
+        return WHILE_NOT_STARTING.get(verdict.cause, REPAIR)
     if verdict.state is JobState.UNPLACEABLE:
         return _while_unplaceable(judged, is_autoscaled=is_autoscaled)
     return _BY_STATE.get(verdict.state, math.inf)

@@ -1,0 +1,102 @@
+"""The table of the waits after which problems are confirmed."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from nomad_exporter.base import durations
+from nomad_exporter.jobs.checks.summary import LASTING_SECONDS
+from nomad_exporter.jobs.judge import patience
+from nomad_exporter.jobs.judge.periodic import LAUNCH_GRACE
+from nomad_exporter.jobs.judge.troubles import START_PATIENCE
+from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.problems import of_jobs, of_nodes, of_scheduler
+from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.traits import BY_EVIDENCE, NEVER
+from tools.docs.markdown import code_list, format_table
+
+
+class Evidence(NamedTuple):
+    """A wait that a finder chooses, and the kinds that its problem can have."""
+
+    seconds: float
+    kinds: Sequence[Kind]
+    situation: str
+
+
+def _not_starting(cause: Cause) -> float:
+    return START_PATIENCE[cause] + patience.WHILE_NOT_STARTING[cause]
+
+
+_LACKS = (Kind.JOB_DOWN, Kind.JOB_DEGRADED)
+_WAITS = (Kind.JOB_STARTING, Kind.JOB_FAULTY)
+_FAILED = (Kind.BATCH_JOB_FAILED, Kind.PERIODIC_JOB_FAILED)
+_DEPLOYMENT = (Kind.DEPLOYMENT_FAILING, Kind.DEPLOYMENT_STUCK, Kind.JOB_ROLLED_BACK)
+_MISSING = (Kind.NODE_LOST, Kind.NODE_DISCONNECTED)
+
+EVIDENCE = (
+    Evidence(
+        patience.SECOND_READ, [Kind.JOB_DOWN], "Nomad finds no client for a job that is down, or has given it up."
+    ),
+    Evidence(patience.SECOND_READ, [Kind.JOB_DEGRADED], "A system job has failed on a node."),
+    Evidence(patience.SECOND_READ, _FAILED, "A batch job or a run has failed."),
+    Evidence(patience.SECOND_READ, _DEPLOYMENT, "A deployment has failed, or counts as [stuck](jobs.md#states)."),
+    Evidence(LASTING_SECONDS, _LACKS, "A [service check](checks.md#how-checks-are-judged) keeps failing."),
+    Evidence(patience.REPLACEMENT, [Kind.JOB_DOWN], "A job is down for any other reason."),
+    Evidence(
+        patience.REPLACEMENT,
+        [Kind.JOB_DEGRADED, Kind.JOB_UNPLACEABLE],
+        "An allocation or a new version of a running job fits on no client.",
+    ),
+    Evidence(of_scheduler.STALL_SECONDS, [Kind.SCHEDULING_STALLED], "Work waits for the scheduler."),
+    Evidence(_not_starting(Cause.TEMPLATE_WAITING), _WAITS, "A template waits."),
+    Evidence(
+        patience.LOOP,
+        _LACKS,
+        "A service or system job is crash-looping. The wait counts from the first failure, and is "
+        f"{durations.text(patience.REPLACEMENT)} while the task does not run.",
+    ),
+    Evidence(LAUNCH_GRACE + patience.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
+    Evidence(of_nodes.REBOOT_SECONDS, _MISSING, "The servers list a client as down or disconnected."),
+    Evidence(
+        patience.REPAIR,
+        [Kind.JOB_DEGRADED],
+        "A job lacks allocations that Nomad may still replace, or has recovered only in part from failing checks.",
+    ),
+    Evidence(_not_starting(Cause.PRESTART_WAITING), _WAITS, "A prestart task does not end."),
+    Evidence(LAUNCH_GRACE + patience.REPAIR, [Kind.PERIODIC_JOB_OVERDUE], "A run blocks the next launch."),
+    Evidence(patience.SLOW_START, _WAITS, "An allocation starts slowly, or a batch job or a run is retried."),
+    Evidence(patience.SLOW_START, [Kind.JOB_UNPLACEABLE], "A batch job or a run waits for a client."),
+    Evidence(
+        of_nodes.REPLACEMENT_SECONDS,
+        _MISSING,
+        "The client belongs to a [fleet that replaces its machines](nodes.md#spot-and-autoscaled-fleets).",
+    ),
+    Evidence(of_jobs.PROMOTION_SECONDS, [Kind.DEPLOYMENT_WAITS], "Healthy canaries wait for their promotion."),
+    Evidence(
+        of_nodes.MAINTENANCE_SECONDS,
+        [Kind.NODE_INELIGIBLE, Kind.NODE_DRAINING],
+        "At least half of a region's running nodes are in maintenance.",
+    ),
+)
+
+
+def waits() -> str:
+    """Return the table. Raises ValueError if ``EVIDENCE`` does not explain a kind whose wait depends on evidence."""
+    explained = {kind for row in EVIDENCE for kind in row.kinds}
+    by_wait: dict[float, list[Kind]] = defaultdict(list)
+    for kind in Kind:
+        wait = kind.value.wait
+        if wait is BY_EVIDENCE and kind not in explained:
+            raise ValueError(f"EVIDENCE must have a row for {kind.label}")
+        if wait is not None and wait != NEVER:
+            by_wait[wait].append(kind)
+    rows = [*EVIDENCE, *(Evidence(wait, kinds, "always") for wait, kinds in by_wait.items())]
+    rows.sort(key=lambda row: row.seconds)
+    cells = [
+        (durations.text(row.seconds), code_list(dict.fromkeys(kind.label for kind in row.kinds)), row.situation)
+        for row in rows
+    ]
+    return format_table(("Wait", "[Kinds](#kinds)", "When"), cells)
