@@ -127,6 +127,9 @@ class RegionReader:
 
         reading: Reading[Any] = take_reading(source, read, wire, self.clock, subject.timeout, lateness)
         log_poll(server.agent, reading)
+        if subject.has_jobs_token:
+            # A failed read gets the validity, too. Otherwise the problem of the token would end with the token.
+            reading = replace(reading, token=self._find_jobs_token(server, wire, subject.timeout))
         answer = reading.outcome
         if isinstance(answer, Failure):
             self._record_poll(server.agent, reading)
@@ -137,9 +140,8 @@ class RegionReader:
         entry = self.regions.record(region, reading, asked)
         if entry is None:
             return reading  # A reload has disabled the subject, or has started a newer read.
-        token = self._find_jobs_token(server, wire, subject.timeout) if subject.has_jobs_token else None
         receipt = Receipt(answer.invalid_fields, {**answer.omitted, **entry.rendered.omitted})
-        self._record_poll(server.agent, replace(reading, outcome=receipt, token=token))
+        self._record_poll(server.agent, replace(reading, outcome=receipt))
         # The other servers are no longer asked. Discard their old failures, which would otherwise be shown forever.
         others = [other.agent for other in self.agents.servers_of(region) if other.agent != server.agent]
         self.agents.clear(source, others)

@@ -66,7 +66,11 @@ def test_reload_that_ends_the_reads_of_one_cluster_discards_its_failure(monkeypa
         assert exporter.agents_with_failing_jobs() == {"a"}
 
 
-def test_jobs_token_near_its_end_is_a_problem(monkeypatch):
+def kinds_of_problems(exporter):
+    return {problem["kind"] for problem in json.loads(exporter.get("/health/problems").body)["problems"]}
+
+
+def test_jobs_token_near_its_end_is_a_problem_even_while_reads_fail(monkeypatch):
     get = RecordedTransport.get
     server = JobServer()
     validity = {"CreateTime": START - 30 * DAY, "ExpirationTime": START + DAY}
@@ -83,9 +87,11 @@ def test_jobs_token_near_its_end_is_a_problem(monkeypatch):
     monkeypatch.setattr(RecordedTransport, "jobs_token", Secret("22222222-70ce-4aaa-bbbb-0123456789ab"))
     with closing(ExporterOfClusters({"a": situation("1.10.5/acl/agent-and-node-read")})) as exporter:
         exporter.run(100.0)
-        report = json.loads(exporter.get("/health/problems").body)
+        assert kinds_of_problems(exporter) == {"jobs_token_expiring"}
 
-    assert "jobs_token_expiring" in [problem["kind"] for problem in report["problems"]]
+        server.faults["/v1/"] = Failure(FailureReason.TIMEOUT, "no complete response")
+        exporter.run(100.0)
+        assert "jobs_token_expiring" in kinds_of_problems(exporter)
 
 
 @pytest.mark.parametrize(("age", "missing"), [(1.0, ()), (3600.0, ("c1",))])
