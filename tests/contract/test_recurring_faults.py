@@ -5,9 +5,7 @@ import logging
 import pytest
 
 from tests.simulation.jobs import ClusterWithJobs
-from tests.simulation.prometheus import SimulatedPrometheus
 from tests.support.sim_requests import JOB_READER
-from tools.rules import FILES
 
 pytestmark = [
     pytest.mark.ci,
@@ -31,7 +29,7 @@ class Play:
         self.statuses = []
         self._folder = folder
         self._seconds = 0
-        self._prometheus = SimulatedPrometheus([file.read_text() for file in FILES], self.world.datacenter)
+        self._prometheus = self.world.start_prometheus()
         self.world.pass_time()
         self.exporter = self.world.start_exporter(jobs_token=JOB_READER, nomad_checks=True)
         self.world.pass_time(60)

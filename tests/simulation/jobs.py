@@ -17,9 +17,11 @@ from tests.simulation.exporter import respond, simulated_runtime
 from tests.simulation.history import History
 from tests.simulation.loop import Loop
 from tests.simulation.machines import address_of, own_cluster
+from tests.simulation.prometheus import SimulatedPrometheus
 from tests.simulation.transport import Answer
 from tests.support.scraping import Page, parse_page
 from tests.support.sim_requests import MONITOR
+from tools.rules import FILES
 
 COUNTS_TOKEN = "00000000-0000-4000-8000-000000000005"
 """A token with the policy of release 0.3.0: it may read agents, nodes, the list of jobs and their counts."""
@@ -67,10 +69,10 @@ class ClusterWithJobs:
         history = History(clients=2, has_acl=has_acl)
         self.cluster = own_cluster(history)
         self._folder = folder
-        self.datacenter = Datacenter(history, self.cluster)
+        self._datacenter = Datacenter(history, self.cluster)
         tokens = {COUNTS_TOKEN: MONITORING | JOB_COUNTING, SHOP_TOKEN: MONITORING | in_namespace("shop", JOB_READING)}
-        self.datacenter.api.acl = Acl({**self.datacenter.api.acl.tokens, **tokens})
-        self._loop = Loop(self.cluster.world.now, self.datacenter.advance)
+        self._datacenter.api.acl = Acl({**self._datacenter.api.acl.tokens, **tokens})
+        self._loop = Loop(self.cluster.world.now, self._datacenter.advance)
 
     def start_exporter(self, token: str = MONITOR, jobs_token: str = "", **poll: Any) -> Watcher:
         """Start an exporter that discovers the cluster. ``poll`` has settings of the section of that name."""
@@ -79,18 +81,22 @@ class ClusterWithJobs:
         if jobs_token:
             (folder / "jobs-token").write_text(jobs_token)
             defaults["jobs_token_file"] = str(folder / "jobs-token")
-        seed = {"address": f"http://{address_of(self.datacenter.servers()[0].setup)}", "allow": NARROW_ALLOW}
+        seed = {"address": f"http://{address_of(self._datacenter.servers()[0].setup)}", "allow": NARROW_ALLOW}
         (folder / "config.yml").write_text(json.dumps({"defaults": defaults, "discover": [seed], "poll": poll}))
         config = load_file(folder / "config.yml")
         answers: list[Answer] = []
-        runtime = simulated_runtime(self._loop, self.datacenter, on_answer=answers.append)
+        runtime = simulated_runtime(self._loop, self._datacenter, on_answer=answers.append)
         exporter = Exporter(config, lambda: config, runtime=runtime)
         exporter.start()
         return Watcher(exporter, self._loop, answers)
 
+    def start_prometheus(self) -> SimulatedPrometheus:
+        """Start a Prometheus with all shipped rules."""
+        return SimulatedPrometheus([file.read_text() for file in FILES], self._datacenter)
+
     def set_policy(self, token: str, capabilities: frozenset[str]) -> None:
         """Give a token other capabilities. No time passes."""
-        self.datacenter.api.acl = Acl({**self.datacenter.api.acl.tokens, token: capabilities})
+        self._datacenter.api.acl = Acl({**self._datacenter.api.acl.tokens, token: capabilities})
 
     def inject(self, *faults: str) -> None:
         """Apply faults of jobs. No time passes."""
