@@ -215,7 +215,7 @@ def exporter_restart() -> Series:
         healthy(),
         ("nomad_agent_live.*agent=.s3", blip),
         flat("nomad_agent_ready.*agent=.s3", 0),
-        ("nomad_problem.*agent_silent", confirmed),
+        ("nomad_problem.*agent=.s3.*agent_silent", confirmed),
     )
 
 
