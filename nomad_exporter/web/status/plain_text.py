@@ -142,7 +142,7 @@ def _group_lines(group: ProblemGroup) -> Iterator[str]:
 def _ended_section(ended: EndedList) -> list[str]:
     lines = []
     for row in ended.rows:
-        lines += [f"{row.at.time} {row.title} ({row.duration})", f"  {row.details}"]
+        lines += [f"{row.at.time} {row.title} (lasted {row.duration})", f"  {row.details}"]
     if ended.omitted:
         lines.append(f"{ended.omitted} more not listed")
     return _section("Ended problems:", lines)

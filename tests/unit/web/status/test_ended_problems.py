@@ -33,8 +33,8 @@ def test_ended_problem_has_its_duration_and_its_cause_and_the_newest_is_first():
     site = site_after(ended(DOWN, minutes_ago=90, minutes=12), ended(replace(LOST, is_confirmed=False), minutes=2))
 
     assert rows(site) == [
-        "Client c1 is lost for 2m · It is lost. It ended before it was confirmed.",
-        "Job shop/web is down for 12m · Cause: client c1 is lost.",
+        "Client c1 is lost · lasted for 2m · It is lost. It ended before it was confirmed.",
+        "Job shop/web is down · lasted for 12m · Cause: client c1 is lost.",
     ]
     assert "Cause: client c1 is lost." in handle(site, get("/"), NOW).body.decode()
 
