@@ -118,7 +118,7 @@ def test_recurring_fault_is_one_alert_within_ten_minutes(play, caplog, fault, ba
     assert play.statuses[-1] == 200
     ends = [record.fields for record in caplog.records if record.msg == "problem ended"]
     assert sum("returns" in fields for fields in ends) == 1
-    assert ", again and again (for " in play.exporter.get("/")[1].partition("Ended problems:")[2]
+    assert ", again and again (lasted for " in play.exporter.get("/")[1].partition("Ended problems:")[2]
 
 
 def test_two_rolling_restarts_notify_nobody_even_if_each_restart_hits_the_leader(play):

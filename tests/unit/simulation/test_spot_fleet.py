@@ -52,8 +52,8 @@ def test_fleet_that_replaces_its_machines_notifies_nobody(tmp_path: Path) -> Non
     assert outcome.collected_nodes > 0
     # A restarted exporter cannot know whether a lost client has been missing for long.
     [restart] = (event.time / MINUTE for event in plan.events if event.action is Action.RESTART_EXPORTER)
-    noes = {minute: reason for minute, reason in outcome.probes.items() if reason != "ok"}
-    assert all(reason == "unknown" and restart < minute < restart + 5 for minute, reason in noes.items()), noes
+    refusals = {minute: reason for minute, reason in outcome.probes.items() if reason != "ok"}
+    assert all(reason == "unknown" and restart < minute < restart + 5 for minute, reason in refusals.items()), refusals
 
 
 def test_loss_of_most_clients_is_critical_until_the_capacity_is_back(tmp_path: Path) -> None:
