@@ -45,7 +45,7 @@ class Case(NamedTuple):
     """Whether a step has reported the fault as confirmed, and so must report its end."""
 
     paused_at: Instant | None = None
-    """When a recurring fault went away for the last time. None while the fault is present."""
+    """When a recurring fault, or its effect, went away for the last time. None while the fault is present."""
 
 
 class EndedProblem(NamedTuple):
@@ -132,10 +132,10 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
             case = case._replace(is_announced=True)
         cases[key] = case
 
-    # The fault of a job does not end because its region cannot be read.
-    unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
-    unseen = [key for key, case in closed.items() if case.problem.about.job_key and case.problem.region in unread]
-    cases = {key: closed.pop(key) for key in unseen} | cases
+    absent = {key: case for key, case in closed.items() if key not in cases}
+    for key, case in _left_open(absent, problems, now).items():
+        cases[key] = case
+        del closed[key]
 
     ended = [_end(case, now) for case in closed.values() if case.is_announced or _is_worth_keeping(case.problem)]
     record = Record(
@@ -170,13 +170,31 @@ def _leading_problems(problems: Iterable[Problem]) -> Mapping[TopicKey, Problem]
     return leading
 
 
+def _left_open(absent: Mapping[TopicKey, Case], problems: Sequence[Problem], now: Instant) -> Mapping[TopicKey, Case]:
+    """Return those of the cases without a present problem that have not ended."""
+    unread = {problem.region for problem in problems if problem.kind is Kind.JOBS_UNREAD}
+    recurring = {problem.topic_key for problem in problems if problem.returns}
+    left_open = {}
+    for key, case in absent.items():
+        cause = case.problem.cause
+        if case.problem.about.job_key and case.problem.region in unread:
+            left_open[key] = case  # The fault of a job does not end because its region cannot be read.
+        elif cause and cause.topic_key in recurring:
+            left_open[key] = case._replace(paused_at=case.paused_at or now)  # It comes back with its cause.
+    return left_open
+
+
 def _is_superseded(case: Case, problem: Problem) -> bool:
-    """Return whether a confirmed fault has turned into another confirmed fault. What cannot be seen ends nothing."""
+    """Return whether a problem is another fault than that of a case. What cannot be seen ends nothing."""
+    if case.paused_at and problem.is_confirmed and not any(each.returns for each in problem.with_causes()):
+        return True
     are_confirmed = bool(case.problem.is_confirmed and problem.is_confirmed)
     return are_confirmed and problem.kind is not case.problem.kind and problem.severity is not Severity.UNKNOWN
 
 
 def _continued(case: Case, problem: Problem, now: Instant) -> Case:
+    if case.paused_at and not problem.is_confirmed:
+        return case  # It is not known yet whether this is the next spell, or another fault.
     told = problem if _informativeness(problem) > _informativeness(case.problem) else case.problem
     began = min(case.began, _start_of(problem, now), key=lambda at: at.monotonic) if problem.returns else case.began
     paused_at = _instant_of(problem.last_seen, now) if problem.returns and problem.last_seen else None

@@ -160,6 +160,25 @@ def test_pauses_of_a_single_poll_do_not_restart_the_wait():
     assert Recording().repeat(40, 5, 5, SILENT).first_confirmation == 215
 
 
+def test_effect_of_a_recurring_fault_is_logged_once():
+    recording = Recording().repeat(10, 10, 50, SILENT, problem(Kind.NO_TOLERANCE, "", cause=SILENT)).run(200)
+
+    assert sorted(recording.events) == [
+        ("problem_confirmed", "agent_silent"),
+        ("problem_confirmed", "no_tolerance"),
+        ("problem_ended", "agent_silent"),
+        ("problem_ended", "no_tolerance"),
+    ]
+    assert len(recording.ended) == 2
+
+
+def test_own_fault_of_a_job_is_not_taken_for_the_effect_of_a_recurring_fault():
+    down = of_job(Kind.JOB_DOWN, is_confirmed=True)
+    recording = Recording().repeat(10, 10, 50, SILENT, replace(down, cause=SILENT)).run(STEP, down)
+
+    assert recording.events[-2:] == [("problem_ended", "job_down"), ("problem_confirmed", "job_down")]
+
+
 def test_recurring_problem_says_how_often_it_came_back_and_ends_once():
     recording = Recording().repeat(30, 10, 50, SILENT)
 
@@ -220,7 +239,8 @@ def test_only_the_cause_recurs_and_its_effect_has_one_ended_problem():
         recording.run(20, down).run(100, lost, replace(down, cause=lost)).run(STEP, down).run(50)
 
     assert [each.kind for each in recording.record.problems] == [Kind.NODE_LOST]
-    assert [kind for kind, _ in recording.ended] == [Kind.JOB_DOWN]
+    assert [kind for kind, _ in recording.run(600).ended] == [Kind.NODE_LOST, Kind.JOB_DOWN]
+    assert recording.events.count(("problem_confirmed", "job_down")) == 1
 
 
 def test_lost_client_has_one_name_and_does_not_end_when_its_polls_do():
