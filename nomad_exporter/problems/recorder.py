@@ -20,8 +20,8 @@ from nomad_exporter.situation.situation import situation_of_suspects
 PROBLEMS_PER_SECOND = 50
 """After a step, the next step waits one second for so many problems. So a mass failure does not keep a core busy."""
 
-MAX_PAUSE = 15.0
-"""The longest pause between two steps, which is a usual scrape interval."""
+MAX_PAUSE = 45.0
+"""The longest pause between two steps. While half of a large fleet is frozen, its polls need nearly the whole core."""
 
 MAX_DELAY = 25.0
 """By how many seconds a step may be late, in addition to twice its pause, until the record no longer counts."""
