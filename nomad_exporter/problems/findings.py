@@ -24,6 +24,9 @@ MAX_RETURNS = 10
 RECURRING = "recurring"
 """The cause of a recurring silence. Without it, a rule would take an agent that responds at the moment for repaired."""
 
+ENDED = "ended"
+"""The cause of a problem that has ended, and whose series only stays until its all-clear is due."""
+
 
 class Finding(NamedTuple):
     """A problem that gets a series in ``/metrics``."""
@@ -66,6 +69,8 @@ def _is_routine(problem: Problem) -> bool:
 
 def cause_label(problem: Problem) -> str:
     """Return the label ``cause``: why a job is broken, or the reason of a verdict or a poll. It can be empty."""
+    if problem.has_ended:
+        return ENDED
     if problem.about.job:
         return problem.about.job.verdict.cause or ""
     if problem.returns and problem.kind in (Kind.AGENT_SILENT, Kind.CLIENT_SILENT):

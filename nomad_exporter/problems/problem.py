@@ -120,6 +120,9 @@ class Problem:
     returns: int = 0
     """How often a recurring problem has come back. 0 for any other problem."""
 
+    has_ended: bool = False
+    """Whether the problem has left the list, and is only exported until its all-clear is due."""
+
     @property
     def key(self) -> ProblemKey:
         """The identity of the problem. An agent can have several failed polls, and a node several drivers."""
