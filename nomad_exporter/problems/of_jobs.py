@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from nomad_exporter.agents.judge.verdict import in_brackets
+from nomad_exporter.jobs.judge.brief import tell_briefly
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.judge.region import GapReason, JobsGap, RegionJobs
 from nomad_exporter.jobs.judge.states import Condition, JobState
@@ -95,9 +96,6 @@ class _Read(NamedTuple):
     time: float
     """When the read took place, as a Unix time."""
 
-    valid_until: float
-    """The present time, or the time of the read if that is out of date."""
-
     autoscaled_pools: frozenset[str]
     """The node pools in which a new client has replaced another client."""
 
@@ -124,13 +122,12 @@ def problems_of_jobs(situation: Situation) -> Iterator[Problem]:
 
 
 def _describe_read(entry: RegionJobs, situation: Situation) -> _Read:
-    now = situation.now.wall
     read_at = entry.read_at(situation.now)
     nodes = situation.nodes.get(entry.region)
     last_nodes = nodes if nodes is None or isinstance(nodes, JudgedNodes) else nodes.outdated
     groups = last_nodes.autoscaled_groups if last_nodes else ()
     pools = frozenset(pool for _datacenter, pool, _class in groups)
-    return _Read(entry.region, read_at, read_at if entry.outdated else now, pools)
+    return _Read(entry.region, read_at, pools)
 
 
 def _fault(read: _Read, judged: JudgedJob) -> Problem:
@@ -143,7 +140,7 @@ def _fault(read: _Read, judged: JudgedJob) -> Problem:
 def _is_confirmed(read: _Read, judged: JudgedJob) -> bool:
     pool = judged.job.node_pool
     is_autoscaled = bool(read.autoscaled_pools) if pool == ALL_POOLS else pool in read.autoscaled_pools
-    return is_confirmed(judged, read.time, read.valid_until, is_autoscaled=is_autoscaled)
+    return is_confirmed(judged, read.time, is_autoscaled=is_autoscaled)
 
 
 def _find_kind(judged: JudgedJob) -> Kind:
@@ -190,7 +187,7 @@ def _job_problem(kind: Kind, region: RegionKey, judged: JudgedJob, since: Since,
         about=About(job_key=judged.job.key, job=judged, is_muted=judged.is_muted),
         since=since,
         message=f"{message} This is a critical job." if judged.is_critical else message,
-        details=f"{judged.verdict.summary_for_label}.",
+        details=tell_briefly(judged),
         remedy=judged.verdict.remedy_in(region.name),
         is_confirmed=is_certain,
         is_excused=_may_be_normal_work(judged),

@@ -37,7 +37,7 @@ def trouble(cause, phase=Phase.GONE, **changed):
 
 def loop(phase=Phase.STARTING, **changed):
     """Return the crash loop of a task that exits with code 1."""
-    return trouble("exited", phase, **{"detail": "1", "loop_until": math.inf, **changed})
+    return trouble("exited", phase, **{"detail": "1", "last_failure": NOON, "loop_until": math.inf, **changed})
 
 
 def _job(kind, scheduler, groups, changed):

@@ -53,10 +53,10 @@ EVIDENCE = (
     Evidence(of_scheduler.STALL_SECONDS, [Kind.SCHEDULING_STALLED], "Work waits for the scheduler."),
     Evidence(_not_starting(Cause.TEMPLATE_WAITING), _WAITS, "A template waits."),
     Evidence(
-        patience.LOOP,
+        patience.REPLACEMENT,
         _LACKS,
-        "A service or system job is crash-looping. The wait counts from the first failure, and is "
-        f"{durations.text(patience.REPLACEMENT)} while the task does not run.",
+        "A service or system job is [crash-looping](jobs.md#crash-loops). So long after its first failure, the task "
+        "fails again or still does not run.",
     ),
     Evidence(LAUNCH_GRACE + patience.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
     Evidence(of_nodes.REBOOT_SECONDS, _MISSING, "The servers list a client as down or disconnected."),

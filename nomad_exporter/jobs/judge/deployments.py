@@ -53,6 +53,8 @@ def describe_deployment(deployment: Deployment, *, is_stuck: bool = False) -> st
 
 
 def _progress(deployment: Deployment) -> str:
+    if deployment.has_caught_up:
+        return ", but all its allocations have become healthy"
     # Nomad also counts allocations that were replaced since, so a deployment that is not complete can reach its total.
     if deployment.healthy >= deployment.wanted:
         return ""

@@ -6,8 +6,9 @@ import math
 from collections.abc import Mapping
 
 from nomad_exporter.jobs.judge.states import RUNS_NOWHERE, Condition, JobState
+from nomad_exporter.jobs.judge.troubles import crash_loops
 from nomad_exporter.jobs.judge.verdict import LASTING_KINDS, JudgedJob
-from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase
+from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
 # Jobs are read every 30 seconds by default. Most waits are five seconds shorter than a multiple of that interval, so
 # that a read which comes slightly early still confirms the problem.
@@ -24,11 +25,8 @@ REPAIR = 265.0
 SLOW_START = 565.0
 """The wait for a job that is starting or queued. Nomad's default ``progress_deadline`` is ten minutes."""
 
-LOOP = 105.0
-"""The wait for a crash loop, counted from its first failure.
-
-If a task fails twice and then keeps running, its loop ends before this wait is over.
-"""
+REPLACEMENT_START = 45.0
+"""The seconds from the failure of an allocation until its first replacement should run."""
 
 _BY_STATE: Mapping[JobState, float] = {
     JobState.GIVEN_UP: SECOND_READ,
@@ -52,7 +50,7 @@ WHILE_NOT_STARTING: Mapping[Cause | None, float] = {Cause.TEMPLATE_WAITING: 0.0,
 """What is added to ``START_PATIENCE``. A prestart task may migrate a database, so it gets about five minutes in all."""
 
 
-def is_confirmed(judged: JudgedJob, read_at: float, now: float, *, is_autoscaled: bool = False) -> bool:
+def is_confirmed(judged: JudgedJob, read_at: float, *, is_autoscaled: bool = False) -> bool:
     """Return whether normal work cannot explain the state that a job had at the Unix time ``read_at``.
 
     ``is_autoscaled`` says that new clients are known to replace old ones in the job's node pool.
@@ -64,8 +62,8 @@ def is_confirmed(judged: JudgedJob, read_at: float, now: float, *, is_autoscaled
     is_recovering = judged.was_down and read_at - judged.since < REPAIR
     if verdict.is_proven_by_checks and not is_recovering:
         return True
-    if verdict.state is JobState.CRASH_LOOPING and judged.job.kind in LASTING_KINDS:
-        return _is_lasting_loop(judged, read_at, now)
+    if _is_looping_service(judged):
+        return _is_lasting_loop(judged, read_at)
     if verdict.condition is Condition.DOWN and read_at - judged.since >= REPLACEMENT:
         return True
     began = judged.since if verdict.state is JobState.STARTING else judged.state_since
@@ -76,19 +74,35 @@ def has_stayed_down(old: JudgedJob, condition: Condition, now: float) -> bool:
     """Return whether a job that gets this ``condition`` is still in an outage that was confirmed before."""
     if condition not in RUNS_NOWHERE:
         return False
+    if old.has_stayed_down:
+        return True
     # The previous read was the last to show the old condition, and took place up to an interval ago.
-    was_confirmed = old.verdict.condition is Condition.DOWN and now - old.since >= REPLACEMENT + SECOND_READ
-    return old.has_stayed_down or was_confirmed
-
-
-def _is_lasting_loop(judged: JudgedJob, read_at: float, now: float) -> bool:
-    trouble = judged.verdict.trouble
-    if trouble is None:
+    read_at = now - SECOND_READ
+    if _is_looping_service(old) and not _is_lasting_loop(old, read_at):
         return False
-    if trouble.phase is Phase.RUNNING:
-        # The loop cannot end before ``loop_until``, so it can be confirmed without waiting for the next read.
-        return min(now, trouble.loop_until) - judged.first_failure >= LOOP
-    return read_at - judged.first_failure >= REPLACEMENT
+    return old.verdict.condition is Condition.DOWN and read_at - old.since >= REPLACEMENT
+
+
+def _is_looping_service(judged: JudgedJob) -> bool:
+    return judged.verdict.state is JobState.CRASH_LOOPING and judged.job.kind in LASTING_KINDS
+
+
+def _is_lasting_loop(judged: JudgedJob, read_at: float) -> bool:
+    """Return whether a crash loop has outlasted the restarts with which Nomad heals a short fault."""
+    loops = crash_loops(judged.job, read_at)
+    return any(_last_evidence(loop, read_at) - judged.first_failure >= REPLACEMENT for loop in loops)
+
+
+def _last_evidence(loop: Trouble, read_at: float) -> float:
+    """Return the latest time at which a loop is known to have gone on.
+
+    A task that runs may have healed. So may a task whose replacement has not had its first try.
+    """
+    has_new_allocation = loop.phase is Phase.STARTING and loop.last_change > loop.last_failure
+    is_being_replaced = loop.phase is Phase.AWAITING_REPLACEMENT or has_new_allocation
+    if loop.phase is Phase.RUNNING or (is_being_replaced and read_at - loop.last_failure < REPLACEMENT_START):
+        return loop.last_failure
+    return read_at
 
 
 def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:

@@ -39,6 +39,7 @@ _HARMLESS_DEPLOYMENTS: Mapping[DeploymentStatus, JobState] = {
     DeploymentStatus.AWAITING_PROMOTION: JobState.AWAITING_PROMOTION,
     DeploymentStatus.PAUSED: JobState.DEPLOYMENT_PAUSED,
     DeploymentStatus.ROLLED_BACK: JobState.ROLLED_BACK,
+    DeploymentStatus.FAILED: JobState.RUNNING,  # Only a deployment that has caught up gets here.
 }
 
 _NOT_MONITORED: Mapping[JobKind, str] = {
@@ -142,7 +143,7 @@ def _crash_looping(case: _Case) -> Diagnosis | None:
 
 def _broken_deployment(case: _Case) -> Diagnosis | None:
     deployment = case.job.deployment
-    if deployment is None:
+    if deployment is None or (deployment.has_caught_up and case.shortage.condition is Condition.OK):
         return None
     if deployment.status is DeploymentStatus.FAILED:
         return _with_cause(case, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(case.job))
@@ -238,7 +239,9 @@ def _running(job: Job) -> Diagnosis:
     """Return the state of a job that has no fault."""
     state = _HARMLESS_DEPLOYMENTS[job.deployment.status] if job.deployment else JobState.RUNNING
     not_monitored = "" if job.has_details else _NOT_MONITORED[job.kind]
-    return Diagnosis(state, join_fragments(_mention_disconnected(job), not_monitored))
+    trouble = job.deployment.trouble if job.deployment else None
+    explanation = join_fragments(_mention_failed_version(job), _mention_disconnected(job), not_monitored)
+    return Diagnosis(state, explanation, trouble)
 
 
 def _with_cause(case: _Case, state: JobState, symptom: str) -> Diagnosis:
@@ -287,6 +290,13 @@ def _mention_version(case: _Case, diagnosis: Diagnosis) -> str:
     if is_evicted and deployment.status is DeploymentStatus.RUNNING:
         return ""
     return describe_deployment(deployment, is_stuck=is_stuck(deployment, case.now))
+
+
+def _mention_failed_version(job: Job) -> str:
+    if job.deployment is None:
+        return ""
+    cause = describe_trouble(job.deployment.trouble)
+    return f"in version {job.deployment.version}, {cause}" if cause else ""
 
 
 def _mention_starting(shortage: Shortage) -> str:

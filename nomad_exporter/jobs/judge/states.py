@@ -126,6 +126,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
         "The job runs, but not in the version that was submitted last. The deployment of that version has failed, and "
         "Nomad has reverted the job.",
         "Find out why the allocations of the failed version did not become healthy before you submit it again.",
+        "Nomad has reverted the job. Fix the failed version before you submit it again.",
     ),
     JobState.STOPPED: StateRow(_OK, "Somebody has stopped the job."),
     JobState.SCALED_TO_ZERO: StateRow(_OK, "The count of every task group is 0."),

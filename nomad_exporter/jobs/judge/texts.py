@@ -20,6 +20,11 @@ def join_fragments(*fragments: str) -> str:
     return "; ".join(fragment for fragment in fragments if fragment)
 
 
+def split_fragments(text: str) -> list[str]:
+    """Return the fragments of a text that ``join_fragments`` has made."""
+    return text.split("; ")
+
+
 def name_namespaces(names: Sequence[str]) -> str:
     """Return ``the namespace shop`` or ``the namespaces lab, shop``."""
     noun = "namespace" if len(names) == 1 else "namespaces"

@@ -59,14 +59,8 @@ class JobVerdict:
     @property
     def summary(self) -> str:
         """The finding and its explanation, as a fragment: ``0 of 2 running; Nomad has given up``."""
-        if self.failing_check:
-            return f"{self.summary_for_label} ({self.failing_check})"
-        return self.summary_for_label
-
-    @property
-    def summary_for_label(self) -> str:
-        """The summary without the names of a check and its service."""
-        return join_fragments(self.finding, self.explanation)
+        summary = join_fragments(self.finding, self.explanation)
+        return f"{summary} ({self.failing_check})" if self.failing_check else summary
 
     def remedy_in(self, region: str) -> Remedy | None:
         """Return what to do about the job in this ``region``, or None if there is nothing to do."""

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.answers import Answers
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
+from nomad_exporter.jobs.read.evidence import with_outcome
 from nomad_exporter.jobs.read.groups import batch_groups, counted_groups, missing_nodes, uncounted_groups
 from nomad_exporter.jobs.read.model import Job, JobKey, JobKind, Runs
 from nomad_exporter.jobs.read.runs import Earlier, ending_by_facts, sum_up_runs
@@ -80,6 +81,8 @@ def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:
     if scale is None:
         return replace(job, groups=uncounted_groups(listed, answers), is_read=False)
     deployment = answers.details.deployments.of(listed) if job.has_details else None
+    if deployment:
+        deployment = with_outcome(deployment, answers.facts.allocations.last_known(listed) or ())
     job = replace(job, groups=counted_groups(listed, scale, answers), deployment=deployment)
     if job.kind is not JobKind.SYSTEM or not job.has_details or job.is_stopped:
         return job

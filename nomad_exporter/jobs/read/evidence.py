@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.allocations import Allocation, Allocations, Task
 from nomad_exporter.jobs.read.endpoints.specification import Lifecycle, Specification
-from nomad_exporter.jobs.read.model import Group
+from nomad_exporter.jobs.read.model import Deployment, DeploymentStatus, Group
 from nomad_exporter.jobs.read.troubles import Cause, Phase, Trouble
 
 LOOP_FAILURES = 2
@@ -49,6 +49,32 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
     running = None if group.running is None else max(0, group.running - stalled)
     starting = group.starting + stalled
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))
+
+
+def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment:
+    """Return a deployment with what the ``allocations`` of its job show about its failure."""
+    if deployment.status is DeploymentStatus.ROLLED_BACK:
+        return replace(deployment, trouble=_why_version_failed(deployment.version, allocations))
+    if deployment.status is not DeploymentStatus.FAILED:
+        return deployment
+    live = [allocation for allocation in allocations if allocation.is_live]
+    is_all_new = all(each.version == deployment.version and not (each.is_canary or each.is_unhealthy) for each in live)
+    is_all_healthy = 0 < deployment.wanted <= min(deployment.healthy, len(live))
+    return replace(deployment, has_caught_up=is_all_new and is_all_healthy)
+
+
+def _why_version_failed(version: int, allocations: Allocations) -> Trouble | None:
+    known = (each for allocation in allocations for each in (allocation, allocation.unhealthy_predecessor) if each)
+    troubles = [_why_unhealthy(each) for each in known if each.version == version and each.is_unhealthy]
+    return max(troubles, key=lambda trouble: (bool(trouble.task), trouble.origin.created), default=None)
+
+
+def _why_unhealthy(allocation: Allocation) -> Trouble:
+    trouble = of_whole_allocation(allocation, Cause.UNHEALTHY)
+    for task in allocation.tasks:
+        if task.waits_for:
+            return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
+    return _with_failures(trouble, allocation, allocation.tasks, {})
 
 
 def without_loops(group: Group, loops: Sequence[Trouble]) -> Group:
@@ -192,6 +218,7 @@ def _with_failures(
     if trouble.phase is Phase.GONE:
         may_be_replaced = allocation.desired_status == "run" and not allocation.is_outdated
         loop_until = min(loop_until, allocation.changed + PLANNING_GRACE) if may_be_replaced else 0.0
+    last_failure = max(each.streak.last_failure for each in tasks if each.streak)
     began = task.streak.first_failure
     if allocation.is_unhealthy:
         # Nomad may have dropped the first failures. An allocation that never became healthy has failed from its start.
@@ -204,5 +231,6 @@ def _with_failures(
         origin=task.streak.origin,
         is_vital=is_vital(task),
         began=began,
+        last_failure=min(last_failure, allocation.changed),  # The client's clock may be ahead.
         loop_until=loop_until,
     )

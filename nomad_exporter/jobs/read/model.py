@@ -122,6 +122,10 @@ class Deployment(Struct, frozen=True, kw_only=True, gc=False):
     """When the deployment last changed. Before Nomad 1.9.2, this is when the exporter first saw the change."""
     progress_deadline: float
     """The longest ``progress_deadline`` of its groups, in seconds. 0 if the job has switched the deadline off."""
+    trouble: Trouble | None = None
+    """Why a version that was rolled back has failed, if its allocations show that."""
+    has_caught_up: bool = False
+    """Whether the deployment has failed, but all allocations now have its version and have become healthy."""
 
 
 class Outcome(StrEnum):

@@ -96,6 +96,8 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """When the first known sign of the trouble appeared."""
     last_change: float = 0.0
     """When the allocation last made a step, such as a start, a failure or its end."""
+    last_failure: float = 0.0
+    """When a task last failed. 0 if the trouble is no failure of a task."""
     loop_until: float = 0.0
     """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""
 

@@ -369,6 +369,51 @@ def test_failed_deployment_has_the_cause_of_the_canary_that_it_has_stopped(serve
     assert (verdict.state, verdict.cause) == ("deployment_failed", cause)
 
 
+@pytest.mark.parametrize("is_canary", [False, True])
+@pytest.mark.parametrize(
+    ("events", "cause"),
+    [
+        (crash(0, 5), "task app exited with code 1"),
+        ([event("Started", 0)], "an allocation did not become healthy in time"),
+        ([event("Template", 0, DisplayMessage="Missing: vault")], "a template of task app waits for a Vault secret"),
+    ],
+)
+def test_rollback_keeps_the_cause_of_the_failed_version(server, is_canary, events, cause):
+    server.put("web", summary={"Running": 1, "Complete": 1})
+    reverted = {"StatusDescription": "Failed - rolling back to job version 0", "JobSpecModifyIndex": 0}
+    server.deploy("web", "failed", JobVersion=1, **reverted)
+    unhealthy = {"DeploymentStatus": {"Canary": is_canary, "Healthy": False}, "version": 1}
+    tasks = {"app": task("dead", *events, event("Killing", 20))}
+    server.allocations["web"] = [
+        allocation("complete", desired="stop", TaskStates=tasks, **unhealthy),
+        allocation("running", created=2, version=2),
+    ]
+
+    verdict = verdict_of(server)
+
+    assert verdict.state == "rolled_back"
+    assert verdict.explanation.startswith(f"in version 1, {cause};")
+    assert verdict.remedy_in("global").command.startswith("nomad alloc ")
+
+
+@pytest.mark.parametrize(
+    ("version", "healthy", "status", "state"),
+    [
+        (1, 1, {"Healthy": True}, "running"),
+        (0, 1, {"Healthy": True}, "deployment_failed"),
+        (1, 0, {}, "deployment_failed"),
+        (1, 1, {"Healthy": False}, "deployment_failed"),
+        (1, 1, {"Healthy": True, "Canary": True}, "deployment_failed"),
+    ],
+)
+def test_failed_deployment_is_over_only_if_its_version_runs_in_full(server, version, healthy, status, state):
+    server.put("web", summary={"Running": 1})
+    server.deploy("web", "failed", JobVersion=1, group={"DesiredTotal": 1, "HealthyAllocs": healthy})
+    server.allocations["web"] = [allocation("running", version=version, DeploymentStatus=status)]
+
+    assert verdict_of(server).state == state
+
+
 def test_task_that_waits_after_a_reboot_is_only_starting(server):
     app = task("pending", *crash(-9000, -8999), *crash(-8980, -8979), event("Started", -8960))
     server.put("web", summary={"Starting": 1})

@@ -114,7 +114,9 @@ def test_dead_client_is_confirmed_together_with_its_jobs_and_with_the_rest_of_it
         "Client c1 is lost in default/global: it is down, and was neither drained nor replaced. "
         "Jobs that are down because of this: shop/db. Jobs that are impaired by this: shop/web."
     )
-    assert summaries["shop/db"].startswith("Job shop/db is down in default/global: 0 of 2 running; an allocation was")
+    assert summaries["shop/db"].startswith(
+        "Job shop/db is down in default/global: an allocation was lost with the client c1. 0 of 2 running; "
+    )
     assert summaries["shop/db"].endswith(" The cause: client c1 is lost.")
 
 

@@ -9,6 +9,7 @@ from typing import Annotated, NamedTuple
 import msgspec
 from msgspec import Struct
 from msgspec.json import Decoder
+from msgspec.structs import replace
 
 from nomad_exporter.jobs.read.endpoints.allocation_lists import AllocationEntry
 from nomad_exporter.jobs.read.endpoints.fields import (
@@ -62,6 +63,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     status: str
     """Nomad's ``ClientStatus``."""
     desired_status: str
+    version: int = 0
+    """The version of the job."""
     is_outdated: bool
     """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
@@ -76,6 +79,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     changed: float
     modify_index: int
     tasks: tuple[Task, ...]
+    unhealthy_predecessor: Allocation | None = None
+    """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
 
     @property
     def is_live(self) -> bool:
@@ -157,12 +162,15 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
     last = _last(chain)
     failed_tasks: Mapping[str, FailureStreak] = {}
     previous_version = None
+    unhealthy = None
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
         inherited: Mapping[str, FailureStreak] = failed_tasks if entry.job_version == previous_version else {}
         allocation = _allocation(entry, inherited, context)
         if allocation.is_live or entry is last:
-            yield allocation
+            yield replace(allocation, unhealthy_predecessor=unhealthy)
+        if allocation.is_unhealthy:
+            unhealthy = allocation
         previous_version = entry.job_version
         failed_tasks = {}
         if allocation.status == "failed":
@@ -194,6 +202,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         group=shown(entry.task_group),
         status=entry.client_status,
         desired_status=entry.desired_status,
+        version=entry.job_version,
         is_outdated=entry.job_version < context.newest_version,
         is_canary=entry.is_canary,
         is_unhealthy=entry.is_unhealthy,
@@ -226,5 +235,5 @@ def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> T
     is_stopped_canary = entry.client_status == "complete" and entry.is_unhealthy
     if has_ended_well and not is_stopped_canary:
         streak = None
-    waits_for = missing_dependency(events) if state.state == "pending" else ""
+    waits_for = missing_dependency(events) if state.state == "pending" or is_stopped_canary else ""
     return Task(name=name, state=state.state, streak=streak, last_step=last_step, waits_for=waits_for)

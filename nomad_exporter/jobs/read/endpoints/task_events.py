@@ -54,6 +54,7 @@ class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
     failures: int
     first_failure: float
     """When the oldest of these failures happened that Nomad still knows."""
+    last_failure: float
     recovery_seconds: float
     """How long the task must run until it has recovered. A slow loop needs longer than a fast one."""
 
@@ -109,6 +110,8 @@ _DEPENDENCIES: Mapping[str, str] = {
     "Missing:": "a service or a file",
 }
 """What a template waits for, by the beginning of its event."""
+
+_GIVING_UP = ("Alloc Unhealthy", "Killing", "Killed")
 
 _ORDERLY_ENDS = ("Leader Task Dead", "Main Tasks Dead")
 """The events after which Nomad kills a task because the work of its allocation is done."""
@@ -184,6 +187,7 @@ def _after_failure(
         origin=past.origin,
         failures=1,
         first_failure=attempt.ended or 0.0,
+        last_failure=attempt.ended or 0.0,
         recovery_seconds=MIN_RECOVERY,
     )
     stable_uptime = math.inf if past.is_batch else STABLE_UPTIME
@@ -221,9 +225,9 @@ def _shows(event: TaskEvent, sign: _Sign) -> bool:
 
 
 def missing_dependency(events: Sequence[TaskEvent]) -> str:
-    """Return the kind of thing for which a template of a pending task waits, or an empty text."""
-    # A deployment that gives up on the allocation adds an event, and the task goes on waiting.
-    own_events = [event for event in events if event.type != "Alloc Unhealthy"]
+    """Return the kind of thing for which a template waits or has waited to the end, or an empty text."""
+    # A deployment that gives up on the allocation adds events, and the task waits until it is killed.
+    own_events = [event for event in events if event.type not in _GIVING_UP or event.fails_task]
     if not own_events or own_events[-1].type != "Template":
         return ""
     text = own_events[-1].display_message

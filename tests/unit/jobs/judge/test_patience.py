@@ -27,7 +27,7 @@ def confirmations(*phases, is_autoscaled=False):
     for number, job in enumerate(job for job, reads in phases for _ in range(reads)):
         now = NOON + number * INTERVAL
         judged = judge_jobs((), Jobs(by_key={KEY: job}), judged, now)
-        if is_confirmed(judged.by_key[KEY], now, now, is_autoscaled=is_autoscaled):
+        if is_confirmed(judged.by_key[KEY], now, is_autoscaled=is_autoscaled):
             confirmed.append(number * INTERVAL)
     return confirmed
 
@@ -103,7 +103,31 @@ def test_loop_keeps_its_beginning_although_nomad_forgets_it():
     assert confirmations(*phases) == [60]
 
 
-def test_task_that_runs_between_its_crashes_is_confirmed_before_the_next_read():
-    judged = judge_jobs((), Jobs(by_key={KEY: running_in_loop(until=200)}), None, NOON + 90).by_key[KEY]
+def after_failure(phase, failed, changed=None):
+    """Return a job whose loop began at noon. The times are seconds after noon."""
+    fields = {"last_failure": NOON + failed, "last_change": NOON + (changed or failed)}
+    if phase is Phase.RUNNING:
+        return service(group(1, 1, troubles=(loop(phase, loop_until=fields["last_change"] + 80, **fields),)))
+    return service(group(0, 1, starting=int(phase is Phase.STARTING), troubles=(loop(phase, **fields),)))
 
-    assert [is_confirmed(judged, NOON + 90, NOON + now) for now in (100, 110)] == [False, True]
+
+FIRST_RESTARTS = [(after_failure(Phase.STARTING, 0), 1), (after_failure(Phase.STARTING, 17), 1)]
+AWAITS_REPLACEMENT = after_failure(Phase.AWAITING_REPLACEMENT, 35)
+
+
+@pytest.mark.parametrize("replaced", [AWAITS_REPLACEMENT, after_failure(Phase.STARTING, 28, changed=58)])
+def test_loop_that_the_first_replacement_heals_is_never_confirmed(replaced):
+    healed = [(after_failure(Phase.RUNNING, 35, changed), 1) for changed in (67, 68)]
+
+    assert confirmations(*FIRST_RESTARTS, (replaced, 1), *healed, (RUNS, 2)) == []
+
+
+@pytest.mark.parametrize("then", [after_failure(Phase.STARTING, 67), AWAITS_REPLACEMENT], ids=["fails", "is missing"])
+def test_loop_is_confirmed_if_the_first_replacement_does_not_help(then):
+    assert confirmations(*FIRST_RESTARTS, (AWAITS_REPLACEMENT, 1), (then, 1)) == [90]
+
+
+def test_task_that_runs_at_each_read_is_confirmed_by_its_next_crash():
+    crashes = [(after_failure(Phase.RUNNING, failed), 1) for failed in (40, 80)]
+
+    assert confirmations((RUNS, 2), *crashes) == [90]
