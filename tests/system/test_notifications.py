@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import html
 import re
 import shutil
 import subprocess
@@ -77,7 +78,8 @@ def minutes_ago(minutes: int) -> str:
 def alert(name: str, summary: str, age: int = 5, **labels: str) -> Alert:
     """Return a warning about prod/eu that has fired for ``age`` minutes."""
     common = {"alert_source": "nomad-exporter", "severity": "warning", "nomad_cluster": "prod", "nomad_region": "eu"}
-    annotations = {"summary": summary, "description": f"Advice for {name}.", "runbook_url": f"http://e/#{name}"}
+    annotations = {"summary": summary, "description": f"Advice for {name}.", "runbook_url": f"http://r/#{name}"}
+    annotations["exporter_url"] = "http://e"
     return {"labels": {"alertname": name, **common, **labels}, "annotations": annotations, "startsAt": minutes_ago(age)}
 
 
@@ -94,36 +96,63 @@ def ended(firing: Alert) -> Alert:
     return {**firing, "endsAt": minutes_ago(0)}
 
 
+def over(firing: Alert) -> Alert:
+    """Return an alert that still fires, although its problem has ended."""
+    return annotated(firing, summary=" Ended: it is down.")
+
+
+def annotated(firing: Alert, **annotations: str) -> Alert:
+    return {**firing, "annotations": firing["annotations"] | annotations}
+
+
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
-    message = slack.wait_for("[WARNING] Client c1 is down. (and 3 more alerts)")
+    message = slack.wait_for("[WARNING] Client c1 is down (and 3 more)")
 
     assert message["fallback"] == message["title"]
     assert message["text"].splitlines() == [
         "NomadNodeDown: Client c1 is down.",
+        "Status: http://e/?region=eu&cluster=prod&agent=c1",
+        "Runbook: http://r/#NomadNodeDown",
         "Advice for NomadNodeDown.",
-        "http://e/#NomadNodeDown",
         "",
         "NomadJobDown: Job shop/a is down.",
+        "Runbook: http://r/#NomadJobDown",
         "Advice for NomadJobDown.",
-        "http://e/#NomadJobDown",
         "",
         "NomadJobDown: Job shop/b is down.",
         "NomadJobDown: Job shop/c is down.",
     ]
 
 
-KILLED = alert("NomadTaskOutOfMemory", "A task was killed.", age=1, nomad_namespace="shop", nomad_job="web")
+OF_TELEMETRY = alert("NomadTaskSlow", "A task is slow.", age=1, nomad_namespace="shop", nomad_job="web")
 
 TITLES = {
     "[WARNING] 12 jobs of prod/eu find no client with free resources": [
         job_down(f"job-{number}", "capacity") for number in range(12)
     ],
-    "[WARNING] Job shop/big is down.": [job_down("big", "capacity")],
-    "[WARNING] Client c2 is down. (and 2 more alerts)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
-    "[WARNING] Job shop/web is down. (and 1 more alert)": [job_down("web", "job"), KILLED],
-    "[CRITICAL berlin] Job shop/web is down.": [job_down("web", "clients", severity="critical", cluster="berlin")],
+    "[WARNING] Job shop/big is down": [job_down("big", "capacity")],
+    "[WARNING] Client c2 is down (and 2 more)": [dead_client("c1"), dead_client("c2", 1), dead_client("c3")],
+    "[WARNING] Job shop/web is down (and 1 more)": [job_down("web", "job"), OF_TELEMETRY],
+    "[CRITICAL berlin] Job shop/web is down": [job_down("web", "clients", severity="critical", cluster="berlin")],
+    "[WARNING] Server s1.eu does not respond: no other server may stop": [
+        alert("NomadAgentNotLive", " Server s1.eu does not respond: no other server may stop. It came back twice. ")
+    ],
+    "[WARNING] Partly over. Still open: Job shop/web is down": [over(dead_client("c1")), job_down("web", "clients")],
+    "[WARNING] Partly over. Still open: 2 jobs of prod/eu find no client with free resources": [
+        over(job_down("a", "capacity")),
+        *(job_down(job, "capacity") for job in "bc"),
+    ],
+    "[WARNING] Job shop/worse is down": [
+        over(job_down("worse", "job", alertname="NomadJobDegraded")),
+        job_down("worse", "job"),
+    ],
+    "[ENDED] Client c1 in prod/eu: “node down” is no longer reported (and 1 more)": [
+        over(dead_client("c1")),
+        over(job_down("web", "clients")),
+    ],
+    "[ENDED] Cluster prod/eu: “quorum lost” is no longer reported": [over(alert("NomadQuorumLost", ""))],
     "[FIRING] DiskFull": [{"labels": {"alertname": "DiskFull"}}],
 }
 
@@ -138,29 +167,57 @@ def test_title_names_the_problem(alertmanager: Alertmanager, slack: Slack, title
 def test_ended_alert_neither_reassures_nor_repeats_its_summary(alertmanager: Alertmanager, slack: Slack) -> None:
     client, job = dead_client("c1"), job_down("web", "clients")
     alertmanager.post([client, job])
-    slack.wait_for("[WARNING] Client c1 is down. (and 1 more alert)")
+    slack.wait_for("[WARNING] Client c1 is down (and 1 more)")
 
     alertmanager.post([ended(client)])
-    partly = slack.wait_for("[WARNING] Job shop/web is down.")
+    partly = slack.wait_for("[WARNING] Partly over. Still open: Job shop/web is down")
     alertmanager.post([ended(job)])
-    wholly = slack.wait_for("[ENDED] NomadJobDown for shop/web in prod/eu")
+    wholly = slack.wait_for("[ENDED] Job shop/web in prod/eu: “job down” is no longer reported")
 
-    assert partly["text"].endswith("if its data is missing.\nNomadNodeDown for c1 in prod/eu\n")
-    assert wholly["text"].startswith("These alerts have ended. An alert also ends if another one replaces it")
-    assert "is down" not in wholly["text"]
+    assert partly["text"].endswith("\n\nClient c1 in prod/eu: “node down” is no longer reported.\n")
+    assert wholly["text"].splitlines() == [
+        "Job shop/web in prod/eu: “job down” is no longer reported.",
+        "Status: http://e/?region=eu&cluster=prod&namespace=shop&job=web",
+        "",
+        "An alert ends when its fault is no longer seen, when another alert replaces it, or after a day without any "
+        "exporter.",
+    ]
 
 
-def test_text_is_bounded_and_counts_what_it_leaves_out(alertmanager: Alertmanager, slack: Slack) -> None:
-    jobs = [job_down(f"{number}{'x' * 200}", "capacity") for number in range(100)]
-    for job in jobs:
-        job["annotations"] = dict.fromkeys(job["annotations"], "y" * 5000)
+WEB = job_down("web", "job")
+
+FIRST_LINKS = {
+    "http://e/?region=eu&cluster=prod&namespace=shop&job=a%2Fb%26c%23%2B%20%C3%A9": [job_down("a/b&c#+ é", "job")],
+    "http://e/?region=eu&cluster=prod&agent=newest": [dead_client("c1"), dead_client("newest", age=1)],
+    "http://e/": [alert("NomadQuorumLost", "No quorum.")],
+    "https://proxy/nomad/?region=eu&cluster=prod&namespace=shop&job=web": [
+        annotated(WEB, exporter_url="", runbook_url="https://proxy/nomad/runbooks#NomadJobDown")
+    ],
+    "http://wiki/jobs": [annotated(WEB, exporter_url="", runbook_url="http://wiki/jobs")],
+}
+
+
+@pytest.mark.parametrize("link", FIRST_LINKS)
+def test_first_link_is_about_the_subject_of_the_title(alertmanager: Alertmanager, slack: Slack, link: str) -> None:
+    alertmanager.post(FIRST_LINKS[link])
+
+    eventually_equal(lambda: [re.search(r"http\S+", message["text"])[0] for message in slack.messages[-1:]], [link])
+
+
+@pytest.mark.parametrize("filler", ["y", "&", "é"])
+def test_text_is_bounded_and_counts_what_it_leaves_out(alertmanager: Alertmanager, slack: Slack, filler: str) -> None:
+    texts = dict.fromkeys(["summary", "description", "runbook_url"], filler * 5000)
+    jobs = [annotated(job_down(f"{number}{filler * 200}", "capacity"), **texts) for number in range(100)]
     alertmanager.post(jobs)
     text = slack.wait_for("[WARNING] 100 jobs of prod/eu find no client with free resources")["text"]
     alertmanager.post([ended(job) for job in jobs[:50]])
-    eventually(lambda: slack.messages[-1]["title"].startswith("[WARNING] 50 jobs"))
+    eventually(lambda: "Still open: 50 jobs" in slack.messages[-1]["title"])
+    alertmanager.post([ended(job) for job in jobs[50:]])
+    eventually(lambda: slack.messages[-1]["title"].startswith("[ENDED]"))
 
     assert text.endswith(f"Alertmanager lists {100 - text.count('NomadJobDown')} more.\n")
-    assert max(len(message["text"]) for message in slack.messages) < 8000
+    assert max(len(html.escape(message["text"])) for message in slack.messages) < 3500
+    assert max(len(message["title"]) for message in slack.messages) <= 256
 
 
 def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> None:
@@ -168,9 +225,9 @@ def test_name_of_a_job_stays_text(alertmanager: Alertmanager, slack: Slack) -> N
     shown = "shop/‹!channel> ‹http://e|{{ .Status }}> %s $1 é"
 
     alertmanager.post([job])
-    slack.wait_for(f"[WARNING] Job {shown} is down.")
+    slack.wait_for(f"[WARNING] Job {shown} is down")
     alertmanager.post([ended(job)])
-    slack.wait_for(f"[ENDED] NomadJobDown for {shown} in prod/eu")
+    slack.wait_for(f"[ENDED] Job {shown} in prod/eu: “job down” is no longer reported")
 
     for message in slack.messages:
         assert "<" not in message["text"] + message["fallback"]
@@ -261,9 +318,9 @@ def test_after_the_merge_a_critical_job_hides_no_other_job(tmp_path: Path, slack
 
     with notifying(tmp_path, file.read_text(), slack) as alertmanager:
         alertmanager.post([critical, own_critical])
-        slack.wait_for("[CRITICAL] Job shop/checkout is down.")
+        slack.wait_for("[CRITICAL] Job shop/checkout is down")
         alertmanager.post([ordinary])
-        slack.wait_for("[WARNING] Job shop/wiki is down.")
+        slack.wait_for("[WARNING] Job shop/wiki is down")
 
     assert [receiver_of(job["labels"], file) for job in (critical, ordinary)] == ["pager", "tickets"]
 
@@ -284,7 +341,7 @@ def notifications_of_own_alerts(folder: Path, config: str) -> list[tuple[str, st
     with running_slack() as slack, notifying(folder, config, slack) as alertmanager:
         if TEMPLATE.name in config:
             alertmanager.post([job_down("checkout", "job", severity="critical")])
-            slack.wait_for("[CRITICAL] Job shop/checkout is down.")
+            slack.wait_for("[CRITICAL] Job shop/checkout is down")
             slack.messages.clear()
         alertmanager.send([*OWN_ALERTS, INHIBITED_BY_STOCK_RULE])
         eventually_equal(alertmanager.inhibited, [INHIBITED_BY_STOCK_RULE])

@@ -73,6 +73,16 @@ def test_job_with_runs_is_green_only_if_a_run_is_known(kind):
     assert [row[1] for row in rows_of(html_of(site), "Jobs")] == [f"✔ {kind}", "– without result"]
 
 
+@pytest.mark.parametrize(("region", "is_down"), [("global", False), ("west", True)])
+def test_link_of_a_notification_opens_the_job_in_its_region(region, is_down):
+    site = site_with(read(service("shop/a&b")), read(given_up("shop/a&b"), region=WEST))
+
+    text = text_of(html_of(site, f"/?region={region}&cluster=default&namespace=shop&job=a%26b"))
+
+    assert f"default/{region}" in text
+    assert ("given up" in text) is is_down
+
+
 def test_page_says_what_is_not_detected_in_the_region():
     region = read(service(has_details=False), namespaces={"shop": {Capability.READ_JOB}})
 
