@@ -45,7 +45,7 @@ jobs:
   # Incidents on real Nomad: the oldest release line whose jobs the exporter reads, and the newest.
   nomad:
     runs-on: ubuntu-latest
-    timeout-minutes: 75
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:

@@ -16,8 +16,8 @@ from tests.support.waiting import PATIENCE
 from tools.drill_nomad.__main__ import find_nomad
 from tools.drill_nomad.agents import CONSUL_SERVER, Layout, Ports, client_config, server_config
 from tools.drill_nomad.alerts.checks import CHECK_SCENARIOS, DEAD_CONSUL, WITHOUT_ACLS
-from tools.drill_nomad.alerts.monitoring import alertmanager_config
-from tools.drill_nomad.alerts.notifications import Alert, Notification, Told, find_misses, share_out
+from tools.drill_nomad.alerts.monitoring import alertmanager_config, find_programs, gossip_flags
+from tools.drill_nomad.alerts.notifications import Alert, Course, Notification, Told, find_misses, share_out
 from tools.drill_nomad.alerts.run import playable
 from tools.drill_nomad.alerts.scenarios import FAULT_SCENARIOS, JOBS
 from tools.drill_nomad.alerts.table import Result, format_results
@@ -155,36 +155,91 @@ def test_late_broken_and_false_reports_are_misses(expected: Expected, history: s
     assert find_miss(expected, samples, last_step=0, deadline=3) == miss
 
 
-def sent(at: float, text: str = "c1 is down", receiver: str = "tickets", *, is_firing: bool = True, **labels: str):
-    return Notification(at, receiver, [Alert({"alertname": "NomadNodeDown", **labels}, text, is_firing)])
+def sent(at: float, text: str = "c1 is down", receiver: str = "tickets", **labels: str) -> Notification:
+    return Notification(
+        at, receiver, f"[WARNING] {text}", text, [Alert({"alertname": "NomadNodeDown", **labels}, text)]
+    )
+
+
+def ended(at: float, receiver: str = "tickets") -> Notification:
+    return Notification(at, receiver, "[ENDED] c1", "c1", [Alert({"alertname": "NomadNodeDown"}, "", is_firing=False)])
+
+
+TOLD = Told({"tickets": ["c1"]}, title=["down"])
+COURSE = Course(began=0, repaired=600, seen_repaired=630)
 
 
 @pytest.mark.parametrize(
-    ("notifications", "misses"),
+    ("notifications", "story"),
     [
-        ([sent(180)], []),
-        ([], ["tickets must get one notification (got 0)"]),
-        ([sent(60), sent(90)], ["tickets must get one notification (got 2)"]),
-        ([sent(181)], ["tickets must be notified within 180s (got 181s)"]),
-        ([sent(-5)], ["tickets must be notified within 180s (got -5s)"]),
-        ([sent(60, "a job is down")], ["tickets was not told: c1"]),
-        ([sent(60), sent(60, receiver="pager")], ["pager must get no notification (got 1)"]),
+        ([], "nothing"),
+        ([sent(60)], "warning"),
+        ([sent(60), sent(90), ended(700)], "warning, warning, all-clear"),
+        ([sent(60), ended(700), sent(800)], "warning, all-clear, warning"),
+        ([sent(60), ended(700), ended(710)], "warning, all-clear, all-clear"),
+    ],
+)
+def test_anything_but_one_warning_and_one_all_clear_is_a_miss(notifications, story: str) -> None:
+    assert find_misses(TOLD, notifications, COURSE) == [f"tickets must get warning, all-clear (got {story})"]
+
+
+@pytest.mark.parametrize(
+    ("stray", "story"), [(sent(60, receiver="pager"), "warning"), (ended(700, "pager"), "all-clear")]
+)
+def test_any_message_to_another_receiver_is_a_miss(stray: Notification, story: str) -> None:
+    assert find_misses(TOLD, [sent(60), stray, ended(700)], COURSE) == [f"pager must get nothing (got {story})"]
+
+
+def test_messages_at_their_deadlines_are_in_time() -> None:
+    assert find_misses(TOLD, [sent(180), ended(870)], COURSE) == []
+
+
+@pytest.mark.parametrize(
+    ("warning", "miss"),
+    [
+        (sent(181), "must be notified within 180s (got 181s)"),
+        (sent(-5), "must be notified within 180s (got -5s)"),
+        (sent(60, "a job is down")._replace(text="Perhaps c1 is the cause."), "was not told: c1"),
+        (sent(60)._replace(title="[WARNING] down", text="1 more"), "was not told: c1"),
+        (sent(60)._replace(title="[WARNING] c1"), "was not told in the title: down"),
+        (sent(60, severity="critical"), "must get a title that begins with [CRITICAL] (got [WARNING] c1 is down)"),
+        (sent(60, "c1 is down".ljust(111)), "must get a title of at most 120 characters (got 121)"),
+        (sent(60)._replace(text="x" * 3501), "must get a text of 1 to 3500 characters (got 3501)"),
         (
-            [sent(60), sent(90, is_firing=False)],
-            ["tickets was told that the lasting fault is resolved (NomadNodeDown)"],
+            sent(60)._replace(alerts=[*sent(60).alerts, *ended(60).alerts]),
+            "was told that the lasting fault is resolved (NomadNodeDown)",
         ),
     ],
 )
-def test_late_repeated_and_vague_notifications_are_misses(notifications, misses: list[str]) -> None:
-    assert find_misses(Told({"tickets": ["c1"]}), notifications, began=0) == misses
+def test_late_vague_and_long_warnings_are_misses(warning: Notification, miss: str) -> None:
+    assert find_misses(TOLD, [warning, ended(700)], COURSE) == [f"tickets {miss}"]
 
 
-@pytest.mark.parametrize(("ends", "is_missed"), [([500], False), ([], True), ([200], True)])
-def test_missing_or_early_end_of_a_repaired_fault_is_a_miss(ends: list[float], is_missed: bool) -> None:
-    told = Told({"tickets": ["c1"]}, is_mended=True, mended_after=240)
-    notifications = [sent(60), *(sent(at, is_firing=False) for at in ends)]
+@pytest.mark.parametrize(
+    ("at", "course", "miss"),
+    [
+        (599, COURSE, "tickets got an all-clear before the repair"),
+        (620, COURSE, "tickets must get the all-clear within 240s (got -10s)"),
+        (871, COURSE, "tickets must get the all-clear within 240s (got 241s)"),
+        (700, COURSE._replace(seen_repaired=None), "the exporter has not seen the repair"),
+    ],
+)
+def test_early_and_late_all_clears_are_misses(at: float, course: Course, miss: str) -> None:
+    assert find_misses(TOLD, [sent(60), ended(at)], course) == [miss]
 
-    assert bool(find_misses(told, notifications, began=0)) == is_missed
+
+@pytest.mark.parametrize(("jobs", "is_missed"), [(["db"], False), ([], True), (["web"], True), (["db", "db"], True)])
+def test_partial_repair_is_one_warning_about_the_rest(jobs: list[str], is_missed: bool) -> None:
+    told = Told({"tickets": ["c1"]}, still_broken=["db"])
+    updates = [sent(400, f"{job} is down", nomad_job=job) for job in jobs]
+
+    assert bool(find_misses(told, [sent(60), *updates, ended(700)], COURSE)) == is_missed
+
+
+def test_every_incident_that_notifies_is_repaired() -> None:
+    incidents = [each for scenario in (*FAULT_SCENARIOS, *CHECK_SCENARIOS, WITHOUT_ACLS) for each in scenario.incidents]
+
+    assert [each.name for each in incidents if each.told.texts and not each.repair] == []
 
 
 def test_every_notification_belongs_to_an_incident() -> None:
@@ -207,9 +262,31 @@ def test_drill_finds_the_team_route_in_the_shipped_file() -> None:
     assert "'receiver': 'shop'" in repr(config["route"])
 
 
-def test_table_has_delay_count_and_text() -> None:
-    result = Result("client-dies", 10, [sent(105), sent(400, is_firing=False)], misses=[])
+def test_alertmanagers_gossip_only_with_their_peers_on_loopback() -> None:
+    assert gossip_flags("127.0.0.1", ["127.0.0.1"], PORTS) == ["--cluster.listen-address="]
+    assert gossip_flags("127.0.0.1", ["127.0.0.1", "127.0.0.2"], PORTS) == [
+        f"--cluster.listen-address=127.0.0.1:{PORTS.alertmanager_gossip}",
+        f"--cluster.advertise-address=127.0.0.1:{PORTS.alertmanager_gossip}",
+        f"--cluster.peer=127.0.0.2:{PORTS.alertmanager_gossip}",
+    ]
+
+
+def test_alertmanager_on_the_path_is_preferred_to_that_of_debian(monkeypatch, tmp_path) -> None:
+    for name in ("prometheus", "prometheus-alertmanager", "alertmanager"):
+        (tmp_path / name).touch(mode=0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+
+    assert find_programs(None).alertmanager == str(tmp_path / "alertmanager")
+
+
+def test_table_has_each_message_and_the_repair_with_their_times() -> None:
+    result = Result("client-dies", COURSE._replace(began=10), [sent(105), ended(760)], misses=[])
 
     table = format_results("clients", [result], seconds=720, loads=[1.0])
 
-    assert "| client-dies | ok | tickets | 1:35, 6:30 (resolved) | 1 | NomadNodeDown: c1 is down |" in table
+    assert table.strip().splitlines()[-4:] == [
+        "| client-dies | ok | 1:35 | tickets | [WARNING] c1 is down |",
+        "| client-dies | ok | 9:50 |  | the repair begins |",
+        "| client-dies | ok | 10:20 |  | the exporter has seen the repair |",
+        "| client-dies | ok | 12:30 | tickets | [ENDED] c1 |",
+    ]

@@ -138,7 +138,7 @@ def parse_arguments() -> argparse.Namespace:
         "--work-minutes", type=float, default=60, metavar="N", help=f"length of {NORMAL_WORK} (default: %(default)s)"
     )
     parser.add_argument(
-        "--watch-minutes", type=float, default=0, metavar="N", help="least time to wait for late notifications"
+        "--watch-minutes", type=float, default=0, metavar="N", help="least time that faults last before the repair"
     )
     parser.add_argument(
         "--exporter", metavar="PROGRAM", help="another nomad-exporter whose notifications to check, such as a release"

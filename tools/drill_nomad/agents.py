@@ -51,6 +51,7 @@ class Ports(NamedTuple):
     exporter: int
     prometheus: int
     alertmanager: int
+    alertmanager_gossip: int
     inbox: int
     consul_http: int
     consul_rpc: int

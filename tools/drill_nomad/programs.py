@@ -59,6 +59,11 @@ class Program:
         if self._process:
             self._process.send_signal(signal.SIGSTOP)
 
+    def thaw(self) -> None:
+        """Let a suspended program go on."""
+        if self._process:
+            self._process.send_signal(signal.SIGCONT)
+
     def power_off(self, number: signal.Signals = signal.SIGKILL) -> None:
         """Stop the program, and kill all that it has started, such as the tasks of a client."""
         descendants = leftovers.descendants(self._process.pid) if self._process else []

@@ -37,6 +37,10 @@ class Stage:
         """The job, or its child that was launched or dispatched last."""
         self.began = 0.0
         """When the fault has begun, in a scenario with notifications."""
+        self.repaired: float | None = None
+        """When the repair has begun."""
+        self.seen_repaired: float | None = None
+        """When the exporter was first found without a problem of the incident, after the repair had begun."""
         self.seen: list[tuple[float, str]] = []
         """When the steps have seen what they expected, and its text."""
         self.misses: list[str] = []
@@ -109,6 +113,13 @@ def launch(stage: Stage) -> None:
     stage.current = stage.current.partition("/periodic-")[0]
     evaluation = stage.cluster.put(stage.path("/periodic/force"))["EvalID"]
     stage.current = stage.cluster.get(f"/v1/evaluation/{evaluation}")["JobID"]
+
+
+def stop_runs(stage: Stage) -> None:
+    """Stop the runs of a periodic job that have not ended."""
+    for run in stage.cluster.get(f"/v1/jobs?prefix={stage.name}/"):
+        if run["Status"] != "dead":
+            stage.cluster.shell(f"nomad job stop -detach {run['ID']}")
 
 
 def dispatch(stage: Stage) -> None:

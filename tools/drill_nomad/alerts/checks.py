@@ -15,7 +15,7 @@ from tools.drill_nomad.alerts.expectations import (
     paste_remedy,
     probe,
 )
-from tools.drill_nomad.alerts.machines import freeze, power_off, reboot
+from tools.drill_nomad.alerts.machines import freeze, power_off, power_on, reboot, thaw
 from tools.drill_nomad.alerts.notifications import TICKETS, Told
 from tools.drill_nomad.alerts.scenario import AlertIncident, Scenario
 from tools.drill_nomad.consul import agent_of
@@ -26,8 +26,6 @@ SLOW_START_SECONDS = 75
 
 _RESTART_AT = 150
 """The seconds into a scenario at which the exporter restarts. By then, the alerts fire."""
-
-_REPAIR_AT = 240
 
 _OUTAGE_AT = 120
 """The seconds into a scenario at which results become unknown. By then, the first failing check is a problem."""
@@ -53,7 +51,7 @@ def _fault(name: str, app: Spec, condition: str, failing: int) -> AlertIncident:
     """Return the incident in which so many of two allocations fail their check, until they are repaired."""
     return AlertIncident(
         name,
-        Told({TICKETS: (name, f"is {condition}", "check")}, is_mended=True, mended_after=_REPAIR_AT),
+        Told({TICKETS: (name, f"is {condition}", "check")}),
         before=deploy(_web(app)),
         steps=(break_job,),
         after=(
@@ -62,10 +60,8 @@ def _fault(name: str, app: Spec, condition: str, failing: int) -> AlertIncident:
             expect(metrics, rf"^nomad_job_allocations_failing_checks\{{.*\}} {failing}"),
             paste_remedy,
             expect(check_jobs, f"^exit 2 .*CRITICAL.*{_NAMES}"),
-            _at(_REPAIR_AT),
-            mend_job,
-            expect(probe, "^200 ok", within=45),
         ),
+        repair=(mend_job, expect(probe, "^200 ok", within=45)),
     )
 
 
@@ -155,6 +151,7 @@ def _around_outage(provider: str, client: str) -> tuple[AlertIncident, ...]:
             before=web,
             steps=(break_job,),
             after=(_at(_OUTAGE_AT + 420), expect(probe, "^503 checks_failing")),
+            repair=(mend_job,),
             clients=(client,),
             never=_UNREAD,
         ),
@@ -182,6 +179,7 @@ def _fails_later(name: str, provider: str, seconds: float) -> AlertIncident:
         Told({TICKETS: (name, "is down", "check")}),
         before=deploy(_web(checked_app(provider))),
         steps=(pause(seconds), break_job),
+        repair=(mend_job,),
         never=_UNREAD,
     )
 
@@ -196,7 +194,7 @@ NOMAD_CHECKS = Scenario(
         *_normal_work("nomad"),
         replace(_EXPORTER_RESTARTS, before=(pause(60), expect(forwarded_requests, "some", within=30))),
     ),
-    minutes=11,  # An alert keeps firing for five minutes after the repair.
+    minutes=4,
     flags=_FLAG,
 )
 
@@ -212,6 +210,7 @@ CONSUL_CHECKS = Scenario(
             Told({TICKETS: ("warning", "is degraded")}),
             before=deploy(_web(_WARNS)),
             steps=(break_job,),
+            repair=(mend_job,),
         ),
         *_normal_work("consul"),
         _no_fault("ignored-warning", _web(_WARNS_IGNORED), break_job),
@@ -219,14 +218,14 @@ CONSUL_CHECKS = Scenario(
         replace(_no_fault("node-maintenance", _web(checked_app("consul")), _maintain_node), clients=("maintained",)),
         _EXPORTER_RESTARTS,
     ),
-    minutes=11,
+    minutes=4,
 )
 
 FROZEN_CLIENT = Scenario(
     "frozen-client",
     (
         *_around_outage("nomad", "frozen"),
-        AlertIncident("client-freezes", Told(), (pause(_OUTAGE_AT), freeze("frozen"))),
+        AlertIncident("client-freezes", Told(), (pause(_OUTAGE_AT), freeze("frozen")), repair=(thaw("frozen"),)),
     ),
     minutes=10,
     flags=_FLAG,
@@ -257,6 +256,7 @@ DEAD_CONSUL = Scenario(
                 expect(probe, "^503 checks_unknown"),
                 expect(check_jobs, "^exit 3 .*UNKNOWN"),
             ),
+            repair=(power_on(CONSUL_SERVER, agent_of("lonely")),),
             never=(*_FAILING, *_UNREAD),
         ),
     ),
@@ -286,7 +286,7 @@ CHECKS_OFF = Scenario(
 )
 
 WITHOUT_ACLS = Scenario(
-    "checks-without-acls", (*_faults("nomad"), *_with_consul(*_faults("consul"))), minutes=11, has_acls=False
+    "checks-without-acls", (*_faults("nomad"), *_with_consul(*_faults("consul"))), minutes=4, has_acls=False
 )
 """Every user of the machine can run commands through this cluster, so it is played only if it is named."""
 

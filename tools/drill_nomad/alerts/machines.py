@@ -30,6 +30,11 @@ def freeze(agent: str) -> Step:
     return step
 
 
+def thaw(agent: str) -> Step:
+    """Return the step that lets a suspended agent go on."""
+    return lambda stage: stage.cluster.programs[agent].thaw()
+
+
 def power_on(*agents: str) -> Step:
     """Return the step that starts these agents again."""
 
@@ -84,6 +89,11 @@ def until_docker_is_healthy(stage: Stage) -> None:
 def break_docker(stage: Stage) -> None:
     """Let the Docker daemon of all clients fail."""
     (stage.cluster.folder / DOCKER_IS_DOWN).touch()
+
+
+def mend_docker(stage: Stage) -> None:
+    """Let the Docker daemon of all clients work again."""
+    (stage.cluster.folder / DOCKER_IS_DOWN).unlink()
 
 
 def until_docker_is_unhealthy(stage: Stage) -> None:

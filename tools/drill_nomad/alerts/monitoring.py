@@ -11,11 +11,13 @@ from typing import Any, NamedTuple
 
 import requests
 import yaml
+from prometheus_client.parser import text_string_to_metric_families
 
 from tests.support import exporter
 from tests.support.exporter import send
 from tools.drill_nomad.agents import HOST, Ports
-from tools.drill_nomad.alerts.notifications import PAGER, TEAM, TICKETS
+from tools.drill_nomad.alerts.notifications import ALERTS_TEMPLATE, PAGER, TEAM, TICKETS, Labels
+from tools.drill_nomad.alerts.scenario import Scenario
 from tools.drill_nomad.cluster import Cluster, DrillError
 from tools.drill_nomad.outputs import report_in_json
 from tools.drill_nomad.specs import SECRET
@@ -27,6 +29,9 @@ _TEAM_ROUTE = re.compile(rf'^ *# - matchers: .*meta_team="{TEAM}".*\n(?: *#   .*
 PROBE_IS_OK = "200"
 
 _PATHS = ("/", "/metrics", "/health/jobs", "/health/problems")
+
+_HOSTS = (HOST, "127.0.0.2", "127.0.0.3")
+"""The addresses of the replicas of a program, which all have the same port."""
 
 
 class Programs(NamedTuple):
@@ -42,7 +47,7 @@ def find_programs(other_exporter: str | None) -> Programs:
     return Programs(
         [_find(other_exporter)] if other_exporter else exporter.command(),
         _find("prometheus"),
-        _find("prometheus-alertmanager", "alertmanager"),
+        _find("alertmanager", "prometheus-alertmanager"),  # The second name is Debian's.
     )
 
 
@@ -52,11 +57,12 @@ def _find(*names: str) -> str:
     raise DrillError(f"the scenarios with notifications need the program {' or '.join(names)}")
 
 
-def prometheus_config(written: str, ports: Ports) -> dict[str, Any]:
-    """Return the ``prometheus.yml`` of ``init`` with the port of Alertmanager, and with slower scrapes."""
+def prometheus_config(written: str, exporters: Sequence[str], alertmanagers: Sequence[str]) -> dict[str, Any]:
+    """Return the ``prometheus.yml`` of ``init`` with these addresses, and with slower scrapes."""
     config: dict[str, Any] = yaml.safe_load(written)
     config["global"]["scrape_interval"] = f"{SCRAPE_SECONDS}s"
-    config["alerting"]["alertmanagers"] = [{"static_configs": [{"targets": [f"{HOST}:{ports.alertmanager}"]}]}]
+    config["alerting"]["alertmanagers"] = [{"static_configs": [{"targets": alertmanagers}]}]
+    config["scrape_configs"][0]["static_configs"] = [{"targets": exporters}]
     return config
 
 
@@ -67,51 +73,66 @@ def alertmanager_config(written: str, ports: Ports) -> dict[str, Any]:
         raise DrillError(f'alertmanager.yml must show a route for meta_team="{TEAM}" in a comment')
     config: dict[str, Any] = yaml.safe_load(with_team)
     receivers = {receiver["name"]: receiver for receiver in config["receivers"]}
-    url = f"http://{HOST}:{ports.inbox}"
-    # A webhook has no title, so the drill also poses as Slack. The exporter's earlier releases have no template.
-    slack = {"api_url": f"{url}/slack", "send_resolved": True}
-    if "templates" in config:
-        slack["title"] = '{{ template "nomad_exporter.title" . }}'
+    slack = {
+        "api_url": f"http://{HOST}:{ports.inbox}/",
+        "title": '{{ template "nomad_exporter.title" . }}',
+        "text": '{{ template "nomad_exporter.text" . }}',
+        "footer": ALERTS_TEMPLATE,
+        "send_resolved": True,
+    }
+    if "templates" not in config:  # The exporter's earlier releases have no template.
+        del slack["title"], slack["text"]
     for name in (TICKETS, PAGER, TEAM):
-        receivers[name] = {
-            "name": name,
-            "webhook_configs": [{"url": f"{url}/webhook", "send_resolved": True}],
-            "slack_configs": [slack | {"channel": name}],
-        }
+        receivers[name] = {"name": name, "slack_configs": [slack | {"channel": name}]}
     return config | {"receivers": list(receivers.values())}
 
 
-class Monitoring:
-    """The programs that watch one cluster. They end with the cluster."""
+def gossip_flags(host: str, hosts: Sequence[str], ports: Ports) -> list[str]:
+    """Return the flags with which the Alertmanager at ``host`` joins those at the other ``hosts``, if there are any."""
+    peers = [f"--cluster.peer={peer}:{ports.alertmanager_gossip}" for peer in hosts if peer != host]
+    if not peers:
+        return ["--cluster.listen-address="]
+    address = f"{host}:{ports.alertmanager_gossip}"
+    return [f"--cluster.listen-address={address}", f"--cluster.advertise-address={address}", *peers]
 
-    def __init__(self, cluster: Cluster, programs: Programs, critical_jobs: Sequence[str]) -> None:
+
+def _replicas(program: str, count: int) -> dict[str, str]:
+    """Return the hosts of so many replicas by their names, such as ``exporter`` and ``exporter-2``."""
+    names = [program, *(f"{program}-{number}" for number in range(2, count + 1))]
+    return dict(zip(names, _HOSTS, strict=False))
+
+
+class Monitoring:
+    """The programs that watch one cluster. They end with the cluster. Of a pair, the drill reads the first exporter."""
+
+    def __init__(self, cluster: Cluster, programs: Programs, scenario: Scenario) -> None:
         self._cluster = cluster
         self._ports = cluster.ports
         self._programs = programs
+        self._folder = cluster.folder / "setup"
+        self._exporters = _replicas("exporter", 2 if scenario.is_redundant else 1)
+        self._alertmanagers = _replicas("alertmanager", 3 if scenario.is_redundant else 1)
         self._flags = [
             *cluster.exporter_flags,
             "--nomad.cluster=production",
             "--nomad.discover",
             "--nomad.discover-allow=127.0.0.0/24",
             "--poll.jobs-meta=team",
-            f"--web.listen-address={HOST}:{self._ports.exporter}",
-            *(f"--verdict.critical-jobs=default/{job}" for job in critical_jobs),
+            *(f"--verdict.critical-jobs=default/{job}" for job in scenario.critical_jobs),
         ]
 
-    def start_exporter(self) -> None:
-        """Start the exporter with its default intervals."""
-        self._cluster.run("exporter", [*self._programs.exporter, *self._flags, "--log.level=debug"])
-        self._cluster.wait_for("the exporter must answer", lambda: self._get(self._ports.exporter, "/metrics").ok)
+    def start_exporters(self) -> None:
+        """Start the exporters with their default intervals."""
+        command = [*self._programs.exporter, *self._flags, "--log.level=debug"]
+        for name, host in self._exporters.items():
+            self._start(name, command, f"{host}:{self._ports.exporter}", "/metrics")
 
     def start_alerting(self) -> None:
         """Run ``init``, start Alertmanager and Prometheus with its files, and wait until both are ready."""
-        folder = self._cluster.folder / "setup"
-        self._cluster.shell(shlex.join([*self._programs.exporter, "init", str(folder), *self._flags]))
-        for name, adapt in (("prometheus", prometheus_config), ("alertmanager", alertmanager_config)):
-            file = folder / name / f"{name}.yml"
-            file.write_text(yaml.safe_dump(adapt(file.read_text(), self._ports), sort_keys=False))
-        self._start("alertmanager", f"--storage.path={folder}/alertmanager/data", "--cluster.listen-address=")
-        self._start("prometheus", f"--storage.tsdb.path={folder}/prometheus/data")
+        flags = [*self._flags, f"--web.listen-address={HOST}:{self._ports.exporter}"]
+        self._cluster.shell(shlex.join([*self._programs.exporter, "init", str(self._folder), *flags]))
+        self._start_alertmanagers()
+        self._start_prometheus()
 
     def state_of(self, job: str) -> str:
         """Return the state that the exporter reports for a job."""
@@ -121,6 +142,11 @@ class Monitoring:
         """Return the exporter's series about problems."""
         page = self._get(self._ports.exporter, "/metrics").text
         return set(re.findall(r"^nomad_problem_start_timestamp_seconds\{.*", page, re.MULTILINE))
+
+    def present_problems(self) -> list[Labels]:
+        """Return the labels of the problems that have not ended."""
+        families = text_string_to_metric_families("\n".join(self.problems()))
+        return [each.labels for family in families for each in family.samples if each.labels.get("cause") != "ended"]
 
     def probe(self) -> set[str]:
         """Return the status of ``/health/problems``, with the message if that is a no."""
@@ -154,12 +180,25 @@ class Monitoring:
         response.raise_for_status()
         return {f"{alert['state']} {alert['labels']}" for alert in response.json()["data"]["alerts"]}
 
-    def _start(self, name: str, *flags: str) -> None:
-        port = getattr(self._ports, name)
-        config = self._cluster.folder / "setup" / name / f"{name}.yml"
-        command = [getattr(self._programs, name), f"--config.file={config}", f"--web.listen-address={HOST}:{port}"]
-        self._cluster.run(name, [*command, *flags])
-        self._cluster.wait_for(f"{name} must be ready", lambda: self._get(port, "/-/ready").ok)
+    def _start_alertmanagers(self) -> None:
+        file = self._folder / "alertmanager/alertmanager.yml"
+        file.write_text(yaml.safe_dump(alertmanager_config(file.read_text(), self._ports), sort_keys=False))
+        hosts = list(self._alertmanagers.values())
+        for name, host in self._alertmanagers.items():
+            command = [self._programs.alertmanager, f"--config.file={file}", f"--storage.path={file.parent / name}"]
+            self._start(name, [*command, *gossip_flags(host, hosts, self._ports)], f"{host}:{self._ports.alertmanager}")
+
+    def _start_prometheus(self) -> None:
+        file = self._folder / "prometheus/prometheus.yml"
+        exporters = [f"{host}:{self._ports.exporter}" for host in self._exporters.values()]
+        alertmanagers = [f"{host}:{self._ports.alertmanager}" for host in self._alertmanagers.values()]
+        file.write_text(yaml.safe_dump(prometheus_config(file.read_text(), exporters, alertmanagers), sort_keys=False))
+        command = [self._programs.prometheus, f"--config.file={file}", f"--storage.tsdb.path={file.parent}/data"]
+        self._start("prometheus", command, f"{HOST}:{self._ports.prometheus}")
+
+    def _start(self, name: str, command: Sequence[str], address: str, ready_path: str = "/-/ready") -> None:
+        self._cluster.run(name, [*command, f"--web.listen-address={address}"])
+        self._cluster.wait_for(f"{name} must be ready", lambda: send("GET", f"http://{address}{ready_path}").ok)
 
     @staticmethod
     def _get(port: int, path: str) -> requests.Response:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -12,19 +13,27 @@ PAGER = "pager"
 TEAM = "shop"
 """The receiver of the team route in ``alertmanager.yml``, and the value of ``team`` in the ``meta`` of its jobs."""
 
+ALL_CLEAR_SECONDS = 240.0
+"""The deadline for the all-clear, from the moment at which the exporter has seen the repair."""
+
+MAX_TITLE_LENGTH = 120
+MAX_TEXT_LENGTH = 3500
+
+ALERTS_TEMPLATE = (
+    '{{ range .Alerts }}{ {{ range .Labels.SortedPairs }}{{ printf "%q: %q" .Name .Value }}, {{ end }}'
+    '"status": "{{ .Status }}", "summary": {{ printf "%q" .Annotations.summary }} }\n{{ end }}'
+)
+"""The template of Alertmanager for the ``footer`` of a message, with one line of JSON for each alert."""
+
+Labels = Mapping[str, str]
+
 
 class Alert(NamedTuple):
     """One alert of a notification."""
 
-    labels: Mapping[str, str]
+    labels: Labels
     summary: str
     is_firing: bool = True
-
-    def is_about(self, subjects: Collection[str]) -> bool:
-        """Return whether the alert is about one of these jobs or agents, or about a run of such a job."""
-        job, _, _ = self.labels.get("nomad_job", "").partition("/")
-        member, _, _ = self.labels.get("member", "").partition(".")
-        return any(name in subjects for name in (job, member, self.labels.get("agent", "")))
 
 
 class Notification(NamedTuple):
@@ -32,85 +41,148 @@ class Notification(NamedTuple):
 
     at: float
     receiver: str
+    title: str
+    text: str
     alerts: Sequence[Alert]
 
     @property
-    def text(self) -> str:
-        """The summaries of the firing alerts. Descriptions are left out, because their advice lists possible causes."""
-        return " ".join(alert.summary for alert in self.alerts if alert.is_firing)
+    def firing(self) -> list[Alert]:
+        """The alerts that have not ended. An all-clear has none."""
+        return [alert for alert in self.alerts if alert.is_firing]
 
-    @property
-    def is_firing(self) -> bool:
-        """Whether the notification says more than that its alerts are resolved."""
-        return any(alert.is_firing for alert in self.alerts)
+    def says(self, pattern: str) -> bool:
+        """Return whether the text states something. Advice does not count, because it lists possible causes."""
+        summaries = " ".join(alert.summary for alert in self.firing)
+        return all(re.search(pattern, each) for each in (summaries, f"{self.title}\n{self.text}"))
 
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """Who must be told about an incident. Each receiver in ``texts`` gets one notification, and the others get none."""
+    """Who must be told. Each receiver in ``texts`` gets one warning and one all-clear, and the others get nothing."""
 
     texts: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """For each receiver, the regular expressions that its text must match."""
+    """For each receiver, the regular expressions that its warning must match."""
     within: float = 180.0
-    """The seconds from the start of the fault until the notifications."""
-    is_mended: bool = False
-    """Whether the fault ends during the scenario. Otherwise none of its alerts may resolve."""
-    mended_after: float | None = None
-    """If set, each receiver must be told that the fault is resolved, and not before it has lasted so many seconds."""
+    """The seconds from the start of the fault until the warnings."""
+    title: Sequence[str] = ()
+    """The regular expressions that the title of each warning must match."""
+    still_broken: Sequence[str] = ()
+    """The jobs that a partial repair leaves broken. If there are any, a second warning must be about just these."""
 
 
-def parse_webhook(body: Mapping[str, Any], at: float) -> Notification:
+class Course(NamedTuple):
+    """The times of a fault, on the monotonic clock."""
+
+    began: float
+    repaired: float | None = None
+    """When the repair has begun."""
+    seen_repaired: float | None = None
+    """When the exporter was first found without a problem of this fault, after the repair had begun."""
+
+
+def parse_slack_message(body: Mapping[str, Any], at: float) -> Notification:
     """Return the notification in the body of a request from Alertmanager."""
-    alerts = [
-        Alert(each["labels"], " ".join(each["annotations"].get("summary", "").split()), each["status"] == "firing")
-        for each in body["alerts"]
-    ]
-    return Notification(at, body["receiver"], alerts)
+    [message] = body["attachments"]
+    alerts = []
+    for line in message["footer"].splitlines():
+        labels = json.loads(line)
+        summary = " ".join(labels.pop("summary").split())
+        is_firing = labels.pop("status") == "firing"
+        alerts.append(Alert(labels, summary, is_firing))
+    return Notification(at, body["channel"], message["title"], message["text"], alerts)
+
+
+def find_owners(series: Sequence[Labels], subjects: Sequence[Collection[str]]) -> list[int]:
+    """Return the indexes of the collections of jobs and agents that alerts or problems are about, or else the last."""
+    names = set()
+    for labels in series:
+        job, _, _ = labels.get("nomad_job", "").partition("/")
+        member, _, _ = labels.get("member", "").partition(".")
+        names |= {job, member, labels.get("agent", "")}
+    return [index for index, each in enumerate(subjects) if names.intersection(each)] or [len(subjects) - 1]
 
 
 def share_out(notifications: Sequence[Notification], subjects: Sequence[Collection[str]]) -> list[list[Notification]]:
     """Return the notifications about each collection of subjects. The last also gets those that are about none."""
     shares: list[list[Notification]] = [[] for _ in subjects]
     for notification in notifications:
-        owners = [
-            share
-            for share, names in zip(shares, subjects, strict=True)
-            if any(alert.is_about(names) for alert in notification.alerts)
-        ]
-        for share in owners or shares[-1:]:
-            share.append(notification)
+        for index in find_owners([alert.labels for alert in notification.alerts], subjects):
+            shares[index].append(notification)
     return shares
 
 
-def find_misses(told: Told, notifications: Sequence[Notification], began: float) -> list[str]:
-    """Return how the notifications about a fault miss the expectation. ``began`` is a time of their clock."""
+def find_misses(told: Told, notifications: Sequence[Notification], course: Course) -> list[str]:
+    """Return how the notifications about a fault miss the expectation."""
     misses = []
+    if told.texts and course.seen_repaired is None:
+        misses.append("the exporter has not seen the repair")
     for receiver in sorted({*told.texts, *(each.receiver for each in notifications)}):
         received = [each for each in notifications if each.receiver == receiver]
-        misses += [f"{receiver} {miss}" for miss in _misses_of_receiver(told, receiver, received, began)]
+        misses += [f"{receiver} {miss}" for miss in _misses_of_receiver(told, receiver, received, course)]
     return misses
 
 
-def _misses_of_receiver(told: Told, receiver: str, received: Sequence[Notification], began: float) -> list[str]:
-    misses = []
-    firing = [each for each in received if each.is_firing]
-    is_wanted = receiver in told.texts
-    if is_wanted and len(firing) != 1:
-        misses.append(f"must get one notification (got {len(firing)})")
-    if firing and not is_wanted:
-        misses.append(f"must get no notification (got {len(firing)})")
-    resolved = {alert.labels["alertname"] for each in received for alert in each.alerts if not alert.is_firing}
-    if resolved and not told.is_mended:
-        misses.append(f"was told that the lasting fault is resolved ({', '.join(sorted(resolved))})")
-    if is_wanted and told.mended_after is not None:
-        ends = [each.at - began for each in received if not each.is_firing]
-        if not ends or ends[0] < told.mended_after:
-            misses.append(f"must be told of the end after the repair at {told.mended_after:.0f}s")
-    if firing and is_wanted:
-        delay = firing[0].at - began
-        if not 0 <= delay <= told.within:
-            misses.append(f"must be notified within {told.within:.0f}s (got {delay:.0f}s)")
-        missing = [pattern for pattern in told.texts[receiver] if not re.search(pattern, firing[0].text)]
-        if missing:
-            misses.append(f"was not told: {', '.join(missing)}")
-    return misses
+def _misses_of_receiver(told: Told, receiver: str, received: Sequence[Notification], course: Course) -> Iterator[str]:
+    story = ", ".join("warning" if each.firing else "all-clear" for each in received) or "nothing"
+    if receiver not in told.texts:
+        yield f"must get nothing (got {story})"
+        return
+    wanted = "warning, warning, all-clear" if told.still_broken else "warning, all-clear"
+    if story != wanted:
+        yield f"must get {wanted} (got {story})"
+
+    warnings = [each for each in received if each.firing]
+    if warnings:
+        yield from _misses_of_first_warning(told, warnings[0], course)
+    if told.still_broken:
+        for warning in warnings[1:]:
+            yield from _misses_of_update(told, warning)
+    for notification in received:
+        yield from _misses_of_form(notification)
+        if not notification.firing:
+            yield from _misses_of_all_clear(notification, course)
+
+
+def _misses_of_first_warning(told: Told, warning: Notification, course: Course) -> Iterator[str]:
+    delay = warning.at - course.began
+    if not 0 <= delay <= told.within:
+        yield f"must be notified within {told.within:.0f}s (got {delay:.0f}s)"
+    missing = [pattern for pattern in told.texts[warning.receiver] if not warning.says(pattern)]
+    if missing:
+        yield f"was not told: {', '.join(missing)}"
+    missing = [pattern for pattern in told.title if not re.search(pattern, warning.title)]
+    if missing:
+        yield f"was not told in the title: {', '.join(missing)}"
+    resolved = {alert.labels["alertname"] for alert in warning.alerts if not alert.is_firing}
+    if resolved:
+        yield f"was told that the lasting fault is resolved ({', '.join(sorted(resolved))})"
+
+
+def _misses_of_update(told: Told, warning: Notification) -> Iterator[str]:
+    jobs = {alert.labels.get("nomad_job", "") for alert in warning.firing}
+    if jobs != set(told.still_broken) or not all(map(warning.says, told.still_broken)):
+        yield f"must be told that only {', '.join(told.still_broken)} is still broken (got {', '.join(sorted(jobs))})"
+
+
+def _misses_of_all_clear(all_clear: Notification, course: Course) -> Iterator[str]:
+    if course.repaired is None or all_clear.at < course.repaired:
+        yield "got an all-clear before the repair"
+    elif course.seen_repaired is not None:
+        delay = all_clear.at - course.seen_repaired
+        if not 0 <= delay <= ALL_CLEAR_SECONDS:
+            yield f"must get the all-clear within {ALL_CLEAR_SECONDS:.0f}s (got {delay:.0f}s)"
+
+
+def _misses_of_form(notification: Notification) -> Iterator[str]:
+    if not notification.firing:
+        prefix = "[ENDED]"
+    elif any(alert.labels.get("severity") == "critical" for alert in notification.firing):
+        prefix = "[CRITICAL]"
+    else:
+        prefix = "[WARNING]"
+    if not notification.title.startswith(prefix):
+        yield f"must get a title that begins with {prefix} (got {notification.title})"
+    if len(notification.title) > MAX_TITLE_LENGTH:
+        yield f"must get a title of at most {MAX_TITLE_LENGTH} characters (got {len(notification.title)})"
+    if not 0 < len(notification.text) <= MAX_TEXT_LENGTH:
+        yield f"must get a text of 1 to {MAX_TEXT_LENGTH} characters (got {len(notification.text)})"

@@ -18,8 +18,8 @@ from typing import NamedTuple
 from tools.drill_nomad import leftovers
 from tools.drill_nomad.agents import Layout
 from tools.drill_nomad.alerts.monitoring import PROBE_IS_OK, SCRAPE_SECONDS, Monitoring, Programs
-from tools.drill_nomad.alerts.notifications import Notification, find_misses, share_out
-from tools.drill_nomad.alerts.scenario import AlertIncident, Scenario
+from tools.drill_nomad.alerts.notifications import Course, Notification, find_misses, find_owners, share_out
+from tools.drill_nomad.alerts.scenario import AFTER_REPAIR_SECONDS, AlertIncident, Scenario
 from tools.drill_nomad.alerts.servers import docker_daemon, inbox, serving
 from tools.drill_nomad.alerts.table import Result, format_results
 from tools.drill_nomad.alerts.timeline import Timeline
@@ -49,7 +49,7 @@ class Options(NamedTuple):
     nomad: Path
     programs: Programs
     least_seconds: float
-    """Each scenario is watched for at least so long."""
+    """The incidents last for at least so long, unless they have their own time for the repair."""
     evidence: Path | None
 
 
@@ -78,7 +78,8 @@ def playable(scenarios: Sequence[Scenario], nomad: Path) -> list[Scenario]:
 def play_side_by_side(scenarios: Sequence[Scenario], options: Options) -> bool:
     """Play the scenarios, print and save their tables, and return whether every expectation was met."""
     minutes = max(options.least_seconds / 60, *(scenario.minutes for scenario in scenarios))
-    print(f"Playing {len(scenarios)} scenarios on {options.nomad}, for up to {minutes:g} minutes.\n", flush=True)
+    print(f"Playing {len(scenarios)} scenarios on {options.nomad}, with {options.programs.alertmanager}.")
+    print(f"They are watched for up to {minutes + AFTER_REPAIR_SECONDS / 60:g} minutes.\n", flush=True)
     # A cluster ends by killing all that descends from its process.
     context = multiprocessing.get_context("fork")
     processes = [context.Process(target=_main, args=(each, options), name=each.name) for each in scenarios]
@@ -129,9 +130,10 @@ def _play(scenario: Scenario, options: Options) -> bool:
 
     with running_cluster(options.nomad, layout) as cluster, _timeline(scenario, cluster, options) as timeline:
         cluster.exporter_flags.extend(scenario.flags)
-        monitoring = Monitoring(cluster, options.programs, scenario.critical_jobs)
+        monitoring = Monitoring(cluster, options.programs, scenario)
+        start = time.monotonic()
         results = _watch(incidents, cluster, monitoring, timeline, seconds)
-        table = format_results(scenario.name, results, seconds, timeline.loads)
+        table = format_results(scenario.name, results, time.monotonic() - start, timeline.loads)
         print(table, end="", flush=True)
         if options.evidence:
             with (options.evidence / TABLE).open("a") as stream:
@@ -145,7 +147,7 @@ def _timeline(scenario: Scenario, cluster: Cluster, options: Options) -> Iterato
     folder = (options.evidence or cluster.folder) / scenario.name
     folder.mkdir(exist_ok=True)
     try:
-        yield Timeline(folder / "timeline.txt")
+        yield Timeline(folder)
     finally:
         for program in cluster.programs.values():
             shutil.copy(program.log, folder)
@@ -154,13 +156,12 @@ def _timeline(scenario: Scenario, cluster: Cluster, options: Options) -> Iterato
 def _watch(
     incidents: Sequence[AlertIncident], cluster: Cluster, monitoring: Monitoring, timeline: Timeline, seconds: float
 ) -> list[Result]:
-    notifications: list[Notification] = []
     with (
-        serving(cluster.ports.inbox, inbox(notifications, timeline.note)),
+        serving(cluster.ports.inbox, inbox(timeline.receive)),
         serving(cluster.ports.docker, docker_daemon(cluster.folder)),
         threads(len(incidents)) as (pool, stop),
     ):
-        monitoring.start_exporter()
+        monitoring.start_exporters()
         stages = [Stage(each.name, each.clients, cluster, monitoring.state_of, stop) for each in incidents]
         plays = list(zip(incidents, stages, strict=True))
         for future in [pool.submit(_take, incident.before, stage) for incident, stage in plays]:
@@ -170,19 +171,37 @@ def _watch(
 
         timeline.note("the incidents begin")
         end = time.monotonic() + seconds
-        futures = [pool.submit(_perform, incident, stage, timeline.note) for incident, stage in plays]
+        futures = [pool.submit(_perform, incident, stage, end, timeline.note) for incident, stage in plays]
         while time.monotonic() < end or not all(future.done() for future in futures):
             cluster.check_programs()
             _raise_first_error(futures)
             timeline.sample(state=monitoring.states, read=monitoring.reads, leak=monitoring.leaks)
             timeline.sample(problem=monitoring.problems, alert=monitoring.alerts, probe=monitoring.probe)
+            _look_for_repairs(stages, monitoring, timeline.note)
             time.sleep(SAMPLE_SECONDS)
         _raise_first_error(futures)
         timeline.note("the scenario ends")
 
-    shares = share_out(notifications, [stage.subjects for stage in stages])
+    shares = share_out(timeline.notifications, [stage.subjects for stage in stages])
     stages[-1].misses.extend(f"{output} shows the secret" for output in sorted(timeline.ever["leak"]))
     return [_judge(*play, share, timeline) for play, share in zip(plays, shares, strict=True)]
+
+
+def _look_for_repairs(stages: Sequence[Stage], monitoring: Monitoring, note: Callable[[str], None]) -> None:
+    """Note each repaired incident of which the exporter has no problem left."""
+    waiting = [stage for stage in stages if stage.repaired is not None and stage.seen_repaired is None]
+    if not waiting:
+        return
+    try:
+        problems = monitoring.present_problems()
+    except OSError:
+        return  # An incident has stopped the exporter.
+    subjects = [set(stage.subjects) for stage in stages]
+    broken = {stages[index] for problem in problems for index in find_owners([problem], subjects)}
+    for stage in waiting:
+        if stage not in broken:
+            stage.seen_repaired = time.monotonic()
+            note(f"the exporter has seen the repair of {stage.name}")
 
 
 def _raise_first_error(futures: Sequence[Future[None]]) -> None:
@@ -191,12 +210,19 @@ def _raise_first_error(futures: Sequence[Future[None]]) -> None:
             future.result()
 
 
-def _perform(incident: AlertIncident, stage: Stage, note: Callable[[str], None]) -> None:
-    """Take the steps of an incident, and note when its fault has begun."""
+def _perform(incident: AlertIncident, stage: Stage, repair_at: float, note: Callable[[str], None]) -> None:
+    """Take the steps of an incident, repair its fault, and wait for late notifications."""
     _take(incident.steps, stage)
     stage.began = time.monotonic()
     note(f"{incident.name} has begun")
     _take(incident.after, stage)
+    if not incident.repair:
+        return
+    stage.pause_until(repair_at if incident.lasts is None else stage.began + incident.lasts)
+    stage.repaired = time.monotonic()
+    note(f"the repair of {incident.name} begins")
+    _take(incident.repair, stage)
+    stage.pause(AFTER_REPAIR_SECONDS)
 
 
 def _take(steps: Sequence[Step], stage: Stage) -> None:
@@ -208,7 +234,8 @@ def _take(steps: Sequence[Step], stage: Stage) -> None:
 
 
 def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notification], timeline: Timeline) -> Result:
-    misses = [*find_misses(incident.told, notifications, stage.began), *stage.misses]
+    course = Course(stage.began, stage.repaired, stage.seen_repaired)
+    misses = [*find_misses(incident.told, notifications, course), *stage.misses]
     forbidden = {f"{job} {state}" for job in stage.subjects for state in incident.never}
     misses.extend(f"the exporter has reported {each}" for each in sorted(forbidden & timeline.ever["state"]))
     if incident.is_normal_work:
@@ -217,4 +244,4 @@ def _judge(incident: AlertIncident, stage: Stage, notifications: Sequence[Notifi
         )
     if SECRET in repr(notifications):
         misses.append("a notification shows the secret")
-    return Result(incident.name, stage.began, notifications, misses, stage.seen)
+    return Result(incident.name, course, notifications, misses, stage.seen)

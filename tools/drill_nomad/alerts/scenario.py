@@ -10,6 +10,9 @@ from tools.drill_nomad.steps import Step
 
 THREE_SERVERS = ("server-1", "server-2", "server-3")
 
+AFTER_REPAIR_SECONDS = 600.0
+"""How long the notifications are watched after each repair."""
+
 
 @dataclass(frozen=True, slots=True)
 class AlertIncident:
@@ -23,6 +26,10 @@ class AlertIncident:
     """The steps that prepare the incident. They are taken before Prometheus starts."""
     after: tuple[Step, ...] = ()
     """The steps that are taken while the fault lasts."""
+    repair: tuple[Step, ...] = ()
+    """The steps that end the fault. Each incident that notifies has some."""
+    lasts: float | None = None
+    """The seconds from the start of the fault until its repair, if that comes before the scenario's other repairs."""
     clients: tuple[str, ...] = ("shared",)
     """The clients on which the jobs may run. An incident that harms a client has the last of them for itself."""
     min_version: Version = (1, 4)
@@ -42,8 +49,8 @@ class Scenario:
 
     name: str
     incidents: tuple[AlertIncident, ...]
-    minutes: float = 15.0
-    """How long the notifications are watched. A second notification may wait for ``group_interval`` or a slow rule."""
+    minutes: float = 12.0
+    """How long the incidents last until they are repaired. Many slow rules wait for ten minutes."""
     servers: tuple[str, ...] = ("server",)
     other_clients: tuple[str, ...] = ()
     """The clients that no incident uses."""
@@ -52,5 +59,7 @@ class Scenario:
     flags: tuple[str, ...] = ()
     """Further flags of the exporter and of ``check jobs``."""
     has_acls: bool = True
+    is_redundant: bool = False
+    """Whether the monitoring has a pair of exporters, and a cluster of three Alertmanagers."""
     heartbeat_grace: str = "10s"
     """The default is Nomad's."""

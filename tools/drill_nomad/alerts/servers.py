@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tools.drill_nomad.agents import HOST
-from tools.drill_nomad.alerts.notifications import Notification, parse_webhook
+from tools.drill_nomad.alerts.notifications import Notification, parse_slack_message
 
 DOCKER_IS_DOWN = "docker-is-down"
 """While the cluster's folder has a file of this name, the stand-in for Docker answers with errors."""
@@ -22,15 +22,11 @@ Answer = Callable[[str, Any], tuple[HTTPStatus, object]]
 """Takes the path and the decoded body of a request, and returns the status and the body of the response."""
 
 
-def inbox(notifications: list[Notification], note: Callable[[str], None]) -> Answer:
-    """Return the receiver that appends each webhook to ``notifications``, and notes the titles for Slack."""
+def inbox(receive: Callable[[Notification], None]) -> Answer:
+    """Return the stand-in for Slack, which passes on each message."""
 
-    def answer(path: str, body: Any) -> tuple[HTTPStatus, object]:
-        if path == "/slack":
-            note(f"title for {body['channel']}: {body['attachments'][0]['title']}")
-        else:
-            notifications.append(parse_webhook(body, time.monotonic()))
-            note(f"notification for {body['receiver']}: {json.dumps(body)}")
+    def answer(_: str, body: Any) -> tuple[HTTPStatus, object]:
+        receive(parse_slack_message(body, time.monotonic()))
         return HTTPStatus.OK, {"ok": True}
 
     return answer

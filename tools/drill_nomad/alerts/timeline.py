@@ -3,28 +3,40 @@
 from __future__ import annotations
 
 import os
+import textwrap
 import time
 from collections import defaultdict
 from collections.abc import Callable, Set
 from pathlib import Path
 
+from tools.drill_nomad.alerts.notifications import Notification
+
 
 class Timeline:
-    """A file that grows while the scenario runs."""
+    """The files that grow while the scenario runs: ``timeline.txt``, and ``messages.txt`` with the whole texts."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, folder: Path) -> None:
+        self.notifications: list[Notification] = []
         self.loads: list[float] = []
         """The machine's load at each sample."""
         self.ever: dict[str, set[str]] = defaultdict(set)
         """All lines that each source has had."""
-        self._file = file
         self._seen: dict[str, Set[str]] = {}
-        file.write_text("")
+        self._file = folder / "timeline.txt"
+        self._file.write_text("")
+        self._messages = folder / "messages.txt"
+        self._messages.write_text("")
 
     def note(self, text: str) -> None:
         """Append a line with the time."""
-        with self._file.open("a") as stream:
-            stream.write(f"{time.strftime('%H:%M:%S', time.gmtime())} {text}\n")
+        _append(self._file, text)
+
+    def receive(self, notification: Notification) -> None:
+        """Keep a notification, and write it into both files."""
+        self.notifications.append(notification)
+        heading = f"to {notification.receiver}: {notification.title}"
+        self.note(f"notification {heading} {notification.alerts}")
+        _append(self._messages, f"{heading}\n{textwrap.indent(notification.text.strip(), '    ')}\n")
 
     def sample(self, **sources: Callable[[], Set[str]]) -> None:
         """Note the lines that each source has gained or lost since the last sample."""
@@ -42,3 +54,8 @@ class Timeline:
             for line in sorted(lines - earlier):
                 self.note(f"+ {name} {line}")
             self._seen[name] = lines
+
+
+def _append(file: Path, text: str) -> None:
+    with file.open("a") as stream:
+        stream.write(f"{time.strftime('%H:%M:%S', time.gmtime())} {text}\n")
