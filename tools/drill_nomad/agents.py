@@ -85,9 +85,6 @@ def server_config(name: str, layout: Layout, ports: Ports) -> Config:
         "enabled": True,
         "bootstrap_expect": len(layout.servers),
         "heartbeat_grace": layout.heartbeat_grace,
-        "default_scheduler_config": {
-            "preemption_config": {"service_scheduler_enabled": True, "batch_scheduler_enabled": True}
-        },
     }
     peers = [f"{layout.host(peer)}:{ports.serf}" for peer in layout.servers if peer != name]
     if peers:

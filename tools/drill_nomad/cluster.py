@@ -88,6 +88,9 @@ class Cluster:
             self._token = self.put("/v1/acl/bootstrap")["SecretID"]
             self.exporter_flags.append(f"--nomad.token-file={self._write_token('policy')}")
             self.exporter_flags.append(f"--nomad.jobs-token-file={self._write_token('jobs-policy')}")
+        # Nomad 1.4.9 rejects these settings in a configuration file in JSON.
+        preemption = {"ServiceSchedulerEnabled": True, "BatchSchedulerEnabled": True}
+        self.put("/v1/operator/scheduler/configuration", {"PreemptionConfig": preemption})
         if self.layout.consul:
             self._start_consul(self.layout.consul)
         for name in self.layout.clients:
