@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 import yaml
 
+from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
+from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
 from tests.support.agents import refusing
 from tests.support.exporter import run
 from tests.support.helm import (
@@ -430,6 +432,27 @@ def with_alerts(**changes: Any) -> dict[str, Any]:
     return {**FLEET, "prometheusRule": {"enabled": True, "alerts": changes}}
 
 
+SIDE_EFFECTS: dict[str, dict[str, Any]] = {
+    "some alerts": {**CHANGED_ALERTS, "NomadJobDown": {"enabled": False, "critical": {"enabled": True}}},
+    "labels": {"NomadJobDown": {"warning": {"labels": dict.fromkeys([*IDENTIFYING_LABELS, "team"], "a")}}},
+    "waits": {name: {"for": "23h60m"} for name in ALERT_NAMES},
+    "severities": {"NomadQuorumLost": {"severity": "info"}, "NomadVotersMissing": {"severity": "critical"}},
+}
+
+
+@pytest.mark.parametrize("changes", SIDE_EFFECTS.values(), ids=SIDE_EFFECTS)
+def test_notes_have_the_same_warnings_as_init(changes: dict[str, Any], tmp_path: Path) -> None:
+    file = tmp_path / "alerts.yml"
+    file.write_text(json.dumps({"alerts": changes}))
+
+    installed = helm("helm4", "install", "prod", CHART, "--dry-run=client", values=with_alerts(**changes))
+
+    notes = installed.stdout.replace("config.verdict.critical_jobs", "--verdict.critical-jobs")
+    warnings = re.findall(r"^Nomad\w+: .*", notes, re.MULTILINE)
+    assert warnings, installed.stderr
+    assert warnings == check_rule_changes(read_rule_changes(file))
+
+
 REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     "no agents": ({}, r"config.agents must list the Nomad agents to monitor"),
     "unknown value": ({"replica": 2}, r"replica\b"),
@@ -451,6 +474,7 @@ REFUSED: dict[str, tuple[dict[str, Any], str]] = {
     ),
     "unknown key of a severity": (with_alerts(NomadExporterDown={"critical": {"until": "5m"}}), r"critical.*\buntil\b"),
     "wrong duration of an alert": (with_alerts(NomadAclOff={"for": "5 minutes"}), r"NomadAclOff.for.* match"),
+    "units in the wrong order": (with_alerts(NomadAclOff={"for": "30s1m"}), r"NomadAclOff.for.* match"),
     "our own label": (with_alerts(NomadAclOff={"labels": {"alert_source": ""}}), r"NomadAclOff: .* alert_source must"),
     "our own label of a severity": (
         with_alerts(NomadExporterDown={"critical": {"labels": {"nomad_fault": "a"}}}),
@@ -482,7 +506,11 @@ def test_packaged_chart_has_only_the_rules_and_the_dashboards(program: str, tmp_
     [package] = tmp_path.iterdir()
     with tarfile.open(package) as archive:
         packed = {name.partition("/files/")[2] for name in archive.getnames() if "/files/" in name}
-    originals = [*ROOT.glob("prometheus/*.rules.yml"), *ROOT.glob("grafana/*.json")]
+    originals = [
+        *ROOT.glob("prometheus/*.rules.yml"),
+        ROOT / "prometheus/alertmanager.yml",
+        *ROOT.glob("grafana/*.json"),
+    ]
 
     assert packed == {path.relative_to(ROOT).as_posix() for path in originals}, "add other files to .helmignore"
 

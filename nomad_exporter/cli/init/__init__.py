@@ -10,4 +10,5 @@
    ``rules.py`` changes the rule files with ``yaml_edit.py``, which keeps their comments.
 4. ``writing.py`` writes the files.
 5. ``warnings.py`` says what was assumed or left to the user, and ``next_steps.py`` gives the next commands.
+   ``side_effects.py`` warns of changes that can lose an alert, and ``outdated.py`` of files from an earlier release.
 """

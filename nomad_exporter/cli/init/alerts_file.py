@@ -93,8 +93,9 @@ def _read_alert(node: Node, severities: Collection[str]) -> Mapping[str, AlertCh
     labels = [{"severity": severity, **change.labels} for severity, change in changes.items() if change.is_enabled]
     if any(first == second for first, second in combinations(labels, 2)):
         node.fail(
-            f"its rules ({', '.join(severities)}) must differ in a label, or promtool reports a duplicate rule; "
-            "below one of these severities, add a label or set enabled: false"
+            f"its rules ({', '.join(severities)}) must differ in a label, or promtool reports a duplicate rule. "
+            "Each rule has its own condition, so keep both, and add warning: {labels: {original_severity: warning}}. "
+            "To choose which jobs page you, set --verdict.critical-jobs instead."
         )
     return changes
 

@@ -107,13 +107,17 @@ def _init(
 ) -> int:
     """Write the files, print the next commands, and return the exit code."""
     from nomad_exporter.cli.init.files import (
+        ALERTMANAGER_CONFIG,
+        POLICY,
         PROMETHEUS_CONFIG,
         build_files,
+        check_rule_changes,
         read_rule_changes,
         require_unchanged_rules,
         select_updated,
     )
     from nomad_exporter.cli.init.next_steps import STEPS_AFTER_UPDATE, format_next_steps
+    from nomad_exporter.cli.init.outdated import check_alertmanager, check_policy
     from nomad_exporter.cli.init.settings import check_paths, load_without_token
     from nomad_exporter.cli.init.survey import survey_clusters
     from nomad_exporter.cli.init.warnings import list_warnings
@@ -137,6 +141,8 @@ def _init(
         replaceable = list(files)
     elif update:
         replaceable = select_updated(files)
+    # The policy is checked first, because --force replaces the file, but not the policy that Nomad has.
+    policy_warnings = list(check_policy(directory / POLICY))
     outcomes = write_files(directory, files, replaceable=replaceable)
 
     click.echo(format_outcomes(directory, outcomes))
@@ -151,4 +157,8 @@ def _init(
     # These warnings are about the files that an update leaves alone, and advise --force, which would discard them.
     if not (update and outcomes[PROMETHEUS_CONFIG] in (Outcome.KEPT, Outcome.UNCHANGED)):
         print_warnings(list_warnings(endpoint, clusters, outcomes))
+    print_warnings(f"{alerts_file}: {warning}" for warning in check_rule_changes(changes))
+    if update and outcomes[ALERTMANAGER_CONFIG] is Outcome.KEPT:
+        print_warnings(check_alertmanager(directory / ALERTMANAGER_CONFIG, files[ALERTMANAGER_CONFIG]))
+    print_warnings(policy_warnings)
     return 0

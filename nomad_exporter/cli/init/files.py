@@ -13,9 +13,11 @@ from nomad_exporter.cli.init.alerts_file import read_changes
 from nomad_exporter.cli.init.endpoint import Endpoint
 from nomad_exporter.cli.init.grafana import format_dashboard_provider, format_data_source, link_dashboard
 from nomad_exporter.cli.init.prometheus import format_prometheus_config
-from nomad_exporter.cli.init.rules import CHANGED_MARK, RuleChanges, change_rules, list_severities
+from nomad_exporter.cli.init.rules import CHANGED_MARK, RuleChanges, change_rules, list_alerts, list_severities
 from nomad_exporter.cli.init.scrape_jobs import plan_scrape_jobs
+from nomad_exporter.cli.init.side_effects import list_side_effects
 from nomad_exporter.cli.init.survey import Cluster
+from nomad_exporter.cli.init.yaml_edit import parse_yaml
 
 POLICY = Path("nomad/policy.hcl")
 JOBS_POLICY = Path("nomad/jobs-policy.hcl")
@@ -41,6 +43,15 @@ def read_rule_changes(alerts_file: Path | None) -> RuleChanges:
         return RuleChanges()
     rule_files = [text for path, text in _read_setup_files().items() if path.match(_RULE_FILES)]
     return read_changes(alerts_file, list_severities(rule_files))
+
+
+def check_rule_changes(changes: RuleChanges) -> list[str]:
+    """Return a warning for each side effect of the ``changes`` with the rules and inhibit rules of this release."""
+    if not changes.alerts:
+        return []
+    files = _read_setup_files()
+    alerts = list_alerts(files[path] for path in _select(files, _RULE_FILES))
+    return list_side_effects(alerts, parse_yaml(files[ALERTMANAGER_CONFIG])["inhibit_rules"], changes)
 
 
 def require_unchanged_rules(directory: Path) -> None:

@@ -46,14 +46,17 @@ class RuleChanges:
     """The change of each rule, by its alert and its original severity."""
 
 
+def list_alerts(rule_files: Iterable[str]) -> list[Rule]:
+    """Return the alerting rules in the texts of the rule files."""
+    groups = [group for text in rule_files for group in parse_yaml(text)["groups"]]
+    return [rule for group in groups for rule in group["rules"] if "alert" in rule]
+
+
 def list_severities(rule_files: Iterable[str]) -> Mapping[str, Sequence[str]]:
     """Return the severities of each alert in the texts of the rule files."""
-    groups = [group for text in rule_files for group in parse_yaml(text)["groups"]]
     severities = defaultdict(list)
-    for group in groups:
-        for rule in group["rules"]:
-            if "alert" in rule:
-                severities[rule["alert"]].append(rule["labels"]["severity"])
+    for rule in list_alerts(rule_files):
+        severities[rule["alert"]].append(rule["labels"]["severity"])
     return dict(severities)
 
 

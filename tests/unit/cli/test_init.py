@@ -489,6 +489,28 @@ def test_update_does_not_warn_of_the_files_that_it_leaves_alone(init):
     assert init("--update").err == ""
 
 
+def test_update_says_that_the_kept_routes_are_out_of_date(init):
+    init()
+    ALERTMANAGER.write_text(re.sub(r"group_interval: \w+", "group_interval: 20s", ALERTMANAGER.read_text()))
+
+    assert f"{ALERTMANAGER} was kept, but is out of date" in init("--update").err
+
+
+@pytest.mark.parametrize("flags", [[], ["--update"], ["--force"]])
+def test_policy_that_reveals_jobs_is_called_unsafe(init, flags):
+    init()
+    Path("setup/nomad/policy.hcl").write_text('namespace "*" {\n  capabilities = ["list-jobs"]\n}\n')
+
+    assert "setup/nomad/policy.hcl is unsafe" in init(*flags).err
+
+
+def test_change_with_a_side_effect_is_made_with_a_warning(init):
+    output = init(alerts_file(alerts={"NomadNodeDown": {"severity": "Critical"}}))
+
+    assert "alerts.yml: NomadNodeDown: " in output.err
+    assert "severity: Critical" in Path("setup/prometheus/nomad.rules.yml").read_text()
+
+
 def test_update_prints_no_steps_of_a_new_installation(init):
     output = init("--update")
 

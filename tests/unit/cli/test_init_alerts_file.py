@@ -88,6 +88,16 @@ def test_wrong_file_is_refused_with_its_cause(read, text, message):
         read(text)
 
 
+def test_advice_for_equal_severities_keeps_both_rules(read):
+    with pytest.raises(DocumentError) as refused:
+        read(of_alert("severity: critical"))
+    advice = re.search(r"add (warning: .*})", str(refused.value))[1]
+
+    changes = read(of_alert(f"severity: critical, {advice}"))
+
+    assert [(each.is_enabled, each.labels["severity"]) for each in changes.alerts.values()] == [(True, "critical")] * 2
+
+
 def test_example_of_the_manual_keeps_the_comments_of_the_rules(read):
     example = re.search(r"## Change the alerts\n.*?```yaml\n(.*?)```", (ROOT / "docs/init.md").read_text(), re.DOTALL)
     texts = [file.read_text() for file in FILES]

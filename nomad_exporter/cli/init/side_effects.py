@@ -1,0 +1,146 @@
+"""Warnings about changes in ``--alerts-file`` that are valid, but can lose an alert or send it to the wrong receiver.
+
+``_side_effects.tpl`` of the Helm chart has the same warnings.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import product
+from typing import Any
+
+from nomad_exporter.cli.init.rules import AlertChange, Rule, RuleChanges
+
+InhibitRule = Mapping[str, Any]
+
+IDENTIFYING_LABELS = (
+    *("alertname", "cluster", "job", "instance", "nomad_cluster", "nomad_region", "agent", "member"),
+    *("nomad_namespace", "nomad_job", "task_group", "task", "driver", "disk", "cause", "reason", "source", "filter"),
+)
+"""The labels that tell the alerts of one rule apart, or by which ``alertmanager.yml`` groups and inhibits alerts."""
+
+LIFETIMES = {
+    "NomadAllocationsLost": "15m",
+    "NomadTaskOutOfMemory": "1h",
+    "NomadAllocationsFailing": "1d",
+    "NomadClientsNotPolled": "1d",
+    "NomadExporterDown": "1d",
+    "NomadJobsUnread": "1d",
+}
+"""How long a rule sees one fault, for the rules that look back for a limited time."""
+
+_URGENCY = {"info": 0, "warning": 1, "critical": 2}
+_UNIT_SECONDS = {"ms": 0, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "y": 365 * 86400}
+_MATCHER = re.compile(r'(?P<label>\w+)(?P<operator>[=!~]+)"(?P<pattern>.*)"')
+
+_JOB_PROBLEMS = "nomad:job_problem:confirmed"
+_JOBS_OF_SEVERITY = {"critical": "the critical jobs", "warning": "the jobs that are not critical"}
+
+
+@dataclass(frozen=True, slots=True)
+class _Alert:
+    """An alerting rule as it is shipped, and the user's change to it."""
+
+    name: str
+    original_severity: str
+    expression: str
+    change: AlertChange
+
+    @property
+    def severity(self) -> str:
+        return self.change.labels.get("severity", self.original_severity)
+
+    @property
+    def urgency(self) -> int:
+        return _URGENCY.get(self.severity, _URGENCY["warning"])
+
+
+def list_side_effects(rules: Iterable[Rule], inhibit_rules: Iterable[InhibitRule], changes: RuleChanges) -> list[str]:
+    """Return one line for each side effect that the ``changes`` have on the shipped alerting ``rules``."""
+    alerts = [_with_change(rule, changes) for rule in rules]
+    enabled = [alert for alert in alerts if alert.change.is_enabled]
+    enabled_names = {alert.name for alert in enabled}
+    lines = list(_about_inhibition(enabled, inhibit_rules))
+    for alert in alerts:
+        if alert.change.is_enabled:
+            lines.extend(_about_labels(alert))
+            lines.extend(_about_wait(alert))
+        elif alert.name in enabled_names:
+            lines.append(_about_missing_rule(alert))
+    return sorted(set(lines))
+
+
+def _with_change(rule: Rule, changes: RuleChanges) -> _Alert:
+    severity = rule["labels"]["severity"]
+    change = changes.alerts.get((rule["alert"], severity), AlertChange())
+    return _Alert(rule["alert"], severity, rule["expr"], change)
+
+
+def _about_missing_rule(alert: _Alert) -> str:
+    start = f"{alert.name}: the {alert.original_severity} rule is switched off"
+    if _JOB_PROBLEMS in alert.expression:
+        return (
+            f"{start}, so {_JOBS_OF_SEVERITY[alert.original_severity]} never raise this alert. "
+            "To choose which jobs page you, keep both rules, and set --verdict.critical-jobs."
+        )
+    return f"{start}. The other rule has a different condition, so check in the runbook that it covers what you need."
+
+
+def _about_labels(alert: _Alert) -> Iterator[str]:
+    if alert.severity not in _URGENCY:
+        yield (
+            f"{alert.name}: our alertmanager.yml has no route for the severity {alert.severity}, so the alert goes to "
+            "the receiver of warnings. Use critical, warning or info in lower case, or add a route."
+        )
+    for label in alert.change.labels:
+        if label in IDENTIFYING_LABELS:
+            yield (
+                f"{alert.name}: the label {label} tells alerts apart. With a fixed value, the rule can fail, and "
+                "Alertmanager can group or hide the wrong alerts. Use another name."
+            )
+
+
+def _about_wait(alert: _Alert) -> Iterator[str]:
+    lifetime = LIFETIMES.get(alert.name)
+    if lifetime and _to_seconds(alert.change.wait) >= _to_seconds(lifetime):
+        yield (
+            f"{alert.name}: the rule looks back for only {lifetime}, so with for: {alert.change.wait} it may never "
+            "fire. Choose a shorter time."
+        )
+
+
+def _to_seconds(duration: str) -> int:
+    return sum(int(number) * _UNIT_SECONDS[unit] for number, unit in re.findall(r"(\d+)([a-z]+)", duration))
+
+
+def _about_inhibition(alerts: Sequence[_Alert], inhibit_rules: Iterable[InhibitRule]) -> Iterator[str]:
+    """Yield a line for each alert that hides alerts with a higher severity, whose receiver then gets neither."""
+    hidden: dict[tuple[str, str], set[str]] = {}
+    for rule in inhibit_rules:
+        if "severity" in rule["equal"]:
+            continue
+        sources = [alert for alert in alerts if _can_match(alert, rule["source_matchers"])]
+        targets = [alert for alert in alerts if _can_match(alert, rule["target_matchers"])]
+        for source, target in product(sources, targets):
+            if source.urgency < target.urgency:
+                hidden.setdefault((source.name, source.severity), set()).add(f"{target.name} ({target.severity})")
+    for (name, severity), names in hidden.items():
+        yield (
+            f"{name}: while this alert fires as {severity}, Alertmanager can hide {', '.join(sorted(names))}. "
+            "Give an alert at least the severity of the alerts that it hides."
+        )
+
+
+def _can_match(alert: _Alert, matchers: Iterable[str]) -> bool:
+    """Return whether the matchers accept the name and the severity. The other labels depend on the fault."""
+    labels = {"alertname": alert.name, "severity": alert.severity}
+    for text in matchers:
+        matcher = _MATCHER.fullmatch(text)
+        if matcher and matcher["label"] in labels:
+            is_found = bool(re.fullmatch(matcher["pattern"], labels[matcher["label"]]))
+            is_negated = "!" in matcher["operator"]
+            if is_found == is_negated:
+                return False
+    return True

@@ -1,0 +1,60 @@
+"""The warnings about changes in ``init --alerts-file``, with the shipped rules and inhibit rules."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from nomad_exporter.cli.init.alerts_file import RESERVED_LABELS
+from nomad_exporter.cli.init.files import check_rule_changes, read_rule_changes
+from nomad_exporter.cli.init.side_effects import IDENTIFYING_LABELS
+
+ROOT = Path(__file__).parents[3]
+
+
+@pytest.fixture
+def check(tmp_path):
+    def check_text(text):
+        (tmp_path / "alerts.yml").write_text(f"alerts: {{{text}}}")
+        return check_rule_changes(read_rule_changes(tmp_path / "alerts.yml"))
+
+    return check_text
+
+
+RISKY = {
+    "NomadNodeDown: {severity: Critical}": "no route for the severity Critical",
+    "NomadNodeDown: {labels: {severity: critcal}}": "no route for the severity critcal",
+    "NomadJobDown: {severity: critical, warning: {enabled: false}}": "the jobs that are not critical never raise",
+    "NomadJobDown: {critical: {enabled: false}}": "the critical jobs never raise",
+    "NomadExporterDown: {warning: {enabled: false}}": "The other rule has a different condition",
+    "NomadJobDown: {labels: {nomad_job: web}}": "the label nomad_job tells alerts apart",
+    "NomadTaskOutOfMemory: {for: 60m}": "looks back for only 1h, so with for: 60m it may never fire",
+    "NomadQuorumLost: {severity: warning}": "NomadNoLeader (critical)",
+    "NomadNodeDisconnected: {severity: critical}": "NomadNodeDown: while this alert fires as warning",
+}
+
+
+@pytest.mark.parametrize(("text", "message"), RISKY.items())
+def test_change_that_can_lose_an_alert_has_one_warning(check, text, message):
+    [warning] = check(text)
+
+    assert message in warning
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "NomadJobDown: {enabled: false}",
+        "NomadJobDown: {severity: critical, warning: {labels: {original_severity: warning}}}",
+        "NomadTaskOutOfMemory: {severity: critical, for: 30m, labels: {team: shop}}",
+        "NomadQuorumLost: {enabled: false, severity: info}",
+    ],
+)
+def test_harmless_change_has_no_warning(check, text):
+    assert check(text) == []
+
+
+def test_every_label_that_groups_or_inhibits_is_checked():
+    lists = re.findall(r"(?:group_by|equal): \[(.*)\]", (ROOT / "prometheus/alertmanager.yml").read_text())
+
+    assert set(", ".join(lists).split(", ")) <= {*IDENTIFYING_LABELS, *RESERVED_LABELS, "severity"}
