@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
 
 from nomad_exporter.nomad.agent import RegionKey
@@ -24,13 +24,15 @@ _SHARED_FAULTS = frozenset({Fault.CLIENTS, Fault.DRIVERS, Fault.CAPACITY})
 _Incident = tuple[RegionKey, Fault]
 
 
-def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
+def confirm(problems: Sequence[Problem], now: float, before: Container[ProblemKey] = ()) -> list[Problem]:
     """Return the problems in the same order, each with ``is_confirmed`` decided at the Unix time ``now``.
 
     A cause and its effects are confirmed together, because they would otherwise be two notifications. The problem of a
-    muted job confirms no other problem.
+    muted job confirms no other problem. The problem of a job that was confirmed ``before`` stays confirmed, also if its
+    cause has ended or the job has another state.
     """
     confirmed = {problem.key for problem in problems if _has_outlasted_patience(problem, now)}
+    confirmed |= {problem.key for problem in problems if _is_broken_job(problem) and problem.key in before}
     audible = [problem for problem in problems if not problem.about.is_muted]
     # The confirmed problem of a job confirms its cause. It no longer matters then whether the client only reboots.
     confirmed |= {each.cause.key for each in audible if each.cause and each.about.job and each.key in confirmed}
@@ -39,6 +41,10 @@ def confirm(problems: Sequence[Problem], now: float) -> list[Problem]:
         _decided(problem, is_confirmed=any(each.key in confirmed for each in problem.with_causes()))
         for problem in problems
     ]
+
+
+def _is_broken_job(problem: Problem) -> bool:
+    return problem.about.job_key is not None and problem.severity is not Severity.NOTICE
 
 
 def _decided(problem: Problem, *, is_confirmed: bool) -> Problem:

@@ -143,11 +143,11 @@ class Kind(Enum):
         of_one="job {names} finds no client{place}", of_several="{count} jobs find no client{place}",
     )
     BATCH_JOB_FAILED = KindRow(
-        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=2,
         of_one="job {names} has failed{place}", of_several="{count} jobs have failed{place}",
     )
     PERIODIC_JOB_FAILED = KindRow(
-        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=ANY_NUMBER,
+        Severity.WARNING, Fault.JOB, _JOBS, Topic.JOB, wait=BY_EVIDENCE, normal_starts=2,
         of_one="the periodic job {names} has failed{place}", of_several="{count} periodic jobs have failed{place}",
     )
     PERIODIC_JOB_OVERDUE = KindRow(

@@ -13,11 +13,12 @@ from typing import NamedTuple
 
 from nomad_exporter.base.clock import Instant
 from nomad_exporter.jobs.read.troubles import Cause
+from nomad_exporter.problems.all_clear import Told, ended_findings, follow_told
 from nomad_exporter.problems.confirmation import confirm
 from nomad_exporter.problems.find import worst_first
 from nomad_exporter.problems.findings import Finding, to_findings
 from nomad_exporter.problems.kinds import BLIND, REBOOT, Kind
-from nomad_exporter.problems.problem import Problem, TopicKey
+from nomad_exporter.problems.problem import Problem, ProblemKey, TopicKey
 from nomad_exporter.problems.recurrence import Courses, follow, with_courses
 from nomad_exporter.problems.traits import Severity
 
@@ -75,14 +76,15 @@ class Record:
 
     cases: Mapping[TopicKey, Case] = field(default_factory=dict)
     courses: Courses = field(default_factory=dict)
+    told: Mapping[ProblemKey, Told] = field(default_factory=dict)
 
     first_look_began: Instant | None = None
     """When the exporter started. None as soon as it has seen everything once, or after ``FIRST_LOOK_SECONDS``."""
 
     @cached_property
     def findings(self) -> Sequence[Finding]:
-        """The problems that ``/metrics`` exports."""
-        return to_findings(self.problems)
+        """The problems that ``/metrics`` exports: the present ones, and those whose all-clear is not due yet."""
+        return [*to_findings(self.problems), *ended_findings(self.told.values())]
 
     def is_in_doubt(self, problem: Problem) -> bool:
         """Return whether a problem forbids a yes, although it is not confirmed.
@@ -116,7 +118,7 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
     """Return the record after the problems that the finders have ``found`` now."""
     confirmed_keys = {problem.key for problem in before.problems if problem.is_confirmed}
     courses = follow(before.courses, found, confirmed_keys, now)
-    problems = worst_first(confirm(with_courses(found, courses, now), now.wall))
+    problems = worst_first(confirm(with_courses(found, courses, now), now.wall, confirmed_keys))
 
     cases = {}
     confirmed = []
@@ -138,12 +140,15 @@ def next_step(before: Record, found: Sequence[Problem], now: Instant) -> Step:
         del closed[key]
 
     ended = [_end(case, now) for case in closed.values() if case.is_announced or _is_worth_keeping(case.problem)]
+    old = {key for key, case in cases.items() if case.is_old}
+    pausing = {key for key, case in cases.items() if case.paused_at}
     record = Record(
         at=now,
         problems=problems,
         ended=_next_ended(before.ended, ended, [*confirmed, *(each.problem for each in ended)], now),
         cases=cases,
         courses=courses,
+        told=follow_told(before.told, problems, now, old=old, pausing=pausing),
         first_look_began=before.first_look_began if _is_first_look_open(before, problems, now) else None,
     )
     return Step(record, confirmed, ended)

@@ -74,7 +74,7 @@ def test_lasting_fault_is_logged_when_it_is_confirmed_and_when_it_ends():
         {"event": "problem_ended", "seconds": "320", **common},
     ]
     assert recording.ended == [(Kind.AGENT_SILENT, 320)]
-    assert recording.record.findings == []
+    assert recording.record.problems == []
 
 
 def test_reboot_is_one_ended_problem_and_no_line():

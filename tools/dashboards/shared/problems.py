@@ -11,7 +11,7 @@ from grafana_foundation_sdk.models.dashboard import Panel
 
 from nomad_exporter.metrics.families.problems import PROBLEMS
 from nomad_exporter.nomad.agent import UNKNOWN_REGION
-from nomad_exporter.problems.findings import RECURRING
+from nomad_exporter.problems.findings import ENDED, RECURRING
 from nomad_exporter.problems.kinds import OUTAGES, Kind
 from nomad_exporter.problems.traits import Severity
 from tools.dashboards.links import cell, row_link
@@ -23,7 +23,8 @@ from tools.dashboards.states import Color
 
 
 def _problems(*matchers: str) -> str:
-    return f"{PROBLEMS.name}{{{', '.join(matchers)}}}"
+    present = f'cause!="{ENDED}"'
+    return f"{PROBLEMS.name}{{{', '.join([*matchers, present])}}}"
 
 
 def _pattern(*kinds: Kind) -> str:
