@@ -29,6 +29,8 @@ _DURATION = re.compile(
 
 _CONFIRMED_AGENT_PROBLEM = re.compile(r'confirmed="true", (?P<matchers>kind=.*?\})')
 
+_PROBLEM = re.compile(r"(?<=[ (])nomad_problem_start_timestamp_seconds(?:\{(?P<matchers>.*?)\})?")
+
 _REBOOT_SECONDS = 180.0
 """About how long the exporter waits before it confirms the problem of an agent or a node."""
 
@@ -47,12 +49,14 @@ def speed_up(rules: str, factor: float) -> str:
     """Return the rules with each duration divided by ``factor``, in milliseconds.
 
     The exporter confirms problems in real time, which cannot be sped up. So the returned rules about agents and nodes
-    do not wait for that confirmation, but for a shortened time since the problem began.
+    do not wait for that confirmation, but for a shortened time since the problem began. No rule waits for the
+    series of an ended problem to go.
     """
 
     def divide(found: re.Match[str]) -> str:
         seconds = int(found["number"]) * _UNITS[found["unit"]]
         return f"{found['before']}{round(1000 * seconds / factor)}ms"
 
+    rules = _PROBLEM.sub(r'nomad_problem_start_timestamp_seconds{cause!="ended", \g<matchers>}', rules)
     rules = _CONFIRMED_AGENT_PROBLEM.sub(rf"\g<matchers> < time() - {_REBOOT_SECONDS / factor:g}", rules)
     return _DURATION.sub(divide, rules)

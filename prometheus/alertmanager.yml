@@ -1,5 +1,5 @@
-# A configuration for Alertmanager 0.22 and later, with which each receiver gets one notification for one fault.
-# Nobody is notified until you fill in the receivers.
+# A configuration for Alertmanager 0.22 and later, with which each receiver gets one warning and one all-clear for a
+# fault. Nobody is notified until you fill in the receivers.
 #
 # If you already run Alertmanager, merge this file into your own:
 #
@@ -22,7 +22,9 @@ route:
       group_by: [cluster, nomad_cluster, nomad_region, nomad_fault]
       # The alerts about one fault fire within 15 seconds, in any order.
       group_wait: 20s
-      group_interval: 20s
+      # Do not shorten this interval. Prometheus sends an ended alert again every 75 seconds, which a shorter interval
+      # takes for news. In a cluster of Alertmanagers, a peer that waits for its turn would also repeat an ended warning.
+      group_interval: 90s
       repeat_interval: 12h
       routes:
         # These alerts are only shown, in Alertmanager and in the dashboards.
@@ -57,13 +59,12 @@ route:
         # Allocations that are queued or unknown point to the clients, so many jobs have these alerts at once.
         - matchers: [nomad_job!="", alertname!~"NomadAllocationsQueued|NomadAllocationsUnknown"]
           group_by: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
-          group_wait: 10s
-          group_interval: 10s
+          group_wait: 5s
           routes: *nomad_receivers
 
         # Each other alert is one group for its region, however many agents it concerns.
         - group_by: [alertname, cluster, job, nomad_cluster, nomad_region]
-          group_interval: 1m
+          group_interval: 2m # Their rules may be evaluated only once a minute.
           routes: *nomad_receivers
 
 # Add, for example, slack_configs, email_configs or pagerduty_configs, and let them use the template:
@@ -177,10 +178,12 @@ inhibit_rules:
     target_matchers: [alert_source="nomad-exporter", alertname="NomadTaskRestarting"]
     equal: [severity, cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job, task_group, task]
 
-  # Of the alerts about one fault of one Nomad job, only the worst is sent.
-  - source_matchers: [alert_source="nomad-exporter", alertname="NomadJobDown", nomad_job!=""]
-    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobNotStarting"]
+  # A job that does not start and then fails has one fault. The rules raise these two alerts only in that order.
+  - source_matchers: [alert_source="nomad-exporter", alertname="NomadJobNotStarting", nomad_job!=""]
+    target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDown"]
     equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
+
+  # Of the other alerts about one fault of one Nomad job, only the worst is sent.
   - source_matchers: [alert_source="nomad-exporter", alertname=~"NomadJobDown|NomadJobNotStarting", nomad_job!=""]
     target_matchers: [alert_source="nomad-exporter", alertname="NomadJobDegraded"]
     equal: [severity, nomad_fault, cluster, job, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
@@ -202,7 +205,7 @@ inhibit_rules:
       - nomad_job!=""
     target_matchers:
       - alert_source="nomad-exporter"
-      - &nomad_guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadAllocationsUnknown|NomadTaskRestarting"
+      - &nomad_guesses alertname=~"NomadAllocationsQueued|NomadAllocationsPending|NomadAllocationsFailing|NomadAllocationsUnknown|NomadTaskRestarting|NomadTaskOutOfMemory"
     equal: [cluster, nomad_cluster, nomad_region, nomad_namespace, nomad_job]
   - source_matchers: [alert_source="nomad-exporter", *nomad_states, severity="warning", nomad_job!=""]
     target_matchers: [alert_source="nomad-exporter", *nomad_guesses, severity!="critical"]

@@ -1,15 +1,9 @@
-# Alerting rules for the state of jobs, deployments and periodic runs.
+# Alerting rules for runs and deployments of jobs, and for jobs that cannot be read.
 # To change an alert, use nomad-exporter init --alerts-file.
 #
-# The exporter decides what is wrong, and waits until normal work cannot explain it. So these alerts have `for: 0s`, and
-# a longer `for` adds to the exporter's wait. Their texts are the exporter's, too.
-#
-# The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job. So most alerts have two
-# rules. They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
+# These rules need nomad.rules.yml. Its group nomad-problems has the other alerts about jobs, and explains them all.
 #
 # Thresholds:
-#   5m     How long an exporter may be away without resolving an alert. An alert also fires for so long after its problem.
-#   [10m]  How long an exporter may be away without losing the failure of a periodic job whose runs Nomad has collected.
 #   [1d]   NomadJobsUnread: how long jobs that were monitored are missed.
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
@@ -17,209 +11,39 @@ groups:
   - name: nomad-jobs
     interval: 15s
     rules:
-      # Each confirmed problem of a job once, however many exporters report it, and without the labels that can change.
-      # PromQL cannot select the labels of meta by their prefix, so `without` drops the usual labels of a target instead.
-      # Only exporters that read the jobs count. Another exporter would keep reporting a problem that is over.
-      #
-      # The first part remembers what a restarted exporter cannot know. A problem that was confirmed keeps its labels
-      # - while an exporter still reports it, even if that exporter has not confirmed it yet,
-      # - while the job, or all jobs of the region, are unread,
-      # - for up to 15 minutes while the service checks that were failing are unknown, and
-      # - while a failed periodic job has no result, because Nomad has collected its runs.
-      - record: nomad:job_problem:confirmed
-        expr: |
-          topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
-            1,
-            last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
-                nomad_problem_start_timestamp_seconds and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
-              )
-            or last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="unknown"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="ok"}
-            or last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster) (nomad_problem_start_timestamp_seconds{kind="jobs_unread"} or nomad_cluster_jobs_monitored == 0)
-              unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
-            or last_over_time(nomad:job_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="checks_failing"}[15m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-                nomad_job_state{condition="ok", state!~"stopped|scaled_to_zero|drained"}
-                  and on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="checks_unknown"}
-              )
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
-                sum without (task_group) (nomad_job_allocations_unknown_checks) == 0
-            or last_over_time(nomad:job_problem:confirmed{kind="periodic_job_failed"}[10m])
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
-              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
-            or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
-              group without (
-                confirmed, cause, summary, remedy, instance, namespace, pod, container, service, endpoint, node, cluster, region
-              ) (
-                nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!=""}
-                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
-              )
-          )
-          unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
-
-      - alert: NomadJobDown
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="critical"})
+      # The alert lasts until a run succeeds.
+      - alert: NomadPeriodicJobFailed
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="critical"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
-        annotations: &job-down
+        annotations: &periodic-job-failed
           summary: &summary >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job | query -}}
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
             Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
             had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
           description: &remedy >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job | query -}}
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
             First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
             -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
             {{- end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
-
-      - alert: NomadJobDown
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="warning"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-down
-
-      # A batch job or a run that does not get going counts, too.
-      - alert: NomadJobNotStarting
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="critical"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-not-starting
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
-
-      - alert: NomadJobNotStarting
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="warning"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-not-starting
-
-      - alert: NomadJobDegraded
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="critical"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-degraded
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
-
-      - alert: NomadJobDegraded
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="warning"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-degraded
-
-      # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
-      - alert: NomadJobUnplaceable
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="critical"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &job-unplaceable
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
-
-      - alert: NomadJobUnplaceable
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="warning"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *job-unplaceable
-
-      # If the job also lacks allocations, its problem is of another kind, and only the deployment shows the failure.
-      - alert: NomadDeploymentFailed
-        expr: |
-          group without (kind) (
-            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="critical"}
-            or nomad:job_problem:confirmed{severity="critical"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
-          )
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &deployment-failed
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
-
-      - alert: NomadDeploymentFailed
-        expr: |
-          group without (kind) (
-            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="warning"}
-            or nomad:job_problem:confirmed{severity="warning"}
-              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
-          )
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *deployment-failed
-
-      # The alert lasts until a run succeeds.
-      - alert: NomadPeriodicJobFailed
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="critical"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &periodic-job-failed
-          summary: *summary
-          description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobFailed'
 
       - alert: NomadPeriodicJobFailed
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="warning"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_failed", severity="warning"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -228,10 +52,8 @@ groups:
       # The alert lasts until the job is run again, stopped, or collected as garbage. For a parameterized job, it lasts
       # until a run succeeds.
       - alert: NomadBatchJobFailed
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="critical"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="critical"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -241,10 +63,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadBatchJobFailed'
 
       - alert: NomadBatchJobFailed
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="warning"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="batch_job_failed", severity="warning"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -252,10 +72,8 @@ groups:
 
       # A job that --verdict.critical-jobs names without a wildcard is missing, stopped or scaled to 0.
       - alert: NomadCriticalJobStopped
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="critical_job_stopped", severity="critical"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="critical_job_stopped", severity="critical"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -264,40 +82,9 @@ groups:
           description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadCriticalJobStopped'
 
-      # Evaluations are due and nobody processes them, as when the scheduler is paused.
-      # An exporter that no longer reads the jobs is believed only as long as no other exporter reads them.
-      - alert: NomadSchedulingStalled
-        expr: |
-          group by (job, nomad_cluster, nomad_region) (
-            nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
-            unless on (job, instance, nomad_cluster, nomad_region) (
-              nomad_problem_start_timestamp_seconds{kind="jobs_unread"} and on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
-            )
-          )
-        for: 0s
-        keep_firing_for: 3m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-          nomad_fault: scheduler
-        annotations:
-          summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}{{ end }}
-          description: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
-
-  # A group of their own, because Mimir accepts at most 20 rules in a group by default.
-  - name: nomad-jobs-deployments-and-runs
-    interval: 15s
-    rules:
       - alert: NomadDeploymentStuck
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="critical"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="critical"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -307,10 +94,8 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentStuck'
 
       - alert: NomadDeploymentStuck
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="warning"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_stuck", severity="warning"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -318,10 +103,8 @@ groups:
 
       # A reminder after an hour, and so a warning for every job. Set a `for` if you watch canaries for longer.
       - alert: NomadDeploymentAwaitsPromotion
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="deployment_waits", severity="warning"})
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="deployment_waits", severity="warning"})
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -329,29 +112,6 @@ groups:
           summary: *summary
           description: *remedy
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentAwaitsPromotion'
-
-      - alert: NomadPeriodicJobOverdue
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-        annotations: &periodic-job-overdue
-          summary: *summary
-          description: *remedy
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
-
-      - alert: NomadPeriodicJobOverdue
-        expr: |
-          group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
-        for: 0s
-        keep_firing_for: 5m
-        labels:
-          severity: warning
-          alert_source: nomad-exporter
-        annotations: *periodic-job-overdue
 
   # Otherwise the rules above are silent without a word. A token that never had the capabilities raises nothing.
   - name: nomad-jobs-monitoring
@@ -368,6 +128,7 @@ groups:
           )
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_cluster_has_leader[3m]) == 1
           unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs_monitored == 1
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsUnread"})
         for: 15m
         labels:
           severity: warning
@@ -393,6 +154,7 @@ groups:
             or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
           )
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsIncomplete"})
         for: 15m
         labels:
           severity: warning

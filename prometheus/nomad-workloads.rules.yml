@@ -17,6 +17,7 @@
 #   [1h]        NomadTaskOutOfMemory: how long a kill counts. By default, Nomad delays a replacement for up to an hour.
 #   0.05        NomadNodeMemoryLow: the share of the memory that is available.
 #   90          NomadNodeDiskLow: the percentage of the space or of the inodes that is used.
+#   [7d]        NomadTelemetryMissing: how long the telemetry of a region is missed after its last successful scrape.
 #
 # In the commands of the alerts, reReplaceAll escapes single quotes, so that any name can be pasted into a shell.
 groups:
@@ -155,6 +156,16 @@ groups:
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_complete[1h])
           unless on (nomad_cluster, alloc_id, task) last_over_time(nomad_client_allocs_failed[1h])
 
+      # Jobs whose problem has ended in the last hour. Their alerts from telemetry end at once. These alerts would otherwise
+      # outlast the alert about the problem, which inhibits them, and be sent after the repair.
+      - record: nomad:job_repaired:info
+        expr: |
+          group by (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
+              unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
+            or nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
+          )
+
       # The same run must have waited 13 minutes ago: a queue of dispatched jobs that moves is no fault.
       # Nomad keeps the count of a task group that was removed while it was queued, even after a stop of the job.
       - alert: NomadAllocationsQueued
@@ -213,20 +224,18 @@ groups:
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsPending'
 
       # Telemetry cannot tell a job that somebody has stopped from a job that Nomad has given up, but the exporter can.
-      # This alert ends when the exporter's problem of the job ends. It would otherwise outlast the alert about that
-      # problem, which inhibits it, and be sent after the repair.
+      # Once the alert fires, a replacement that runs for less than four minutes does not end it.
       - alert: NomadAllocationsFailing
         expr: |
-          sum without (task_group) (nomad:job_failing:count)
+          sum without (task_group) (
+            nomad:job_failing:count
+            or last_over_time(nomad:job_failing:count[4m])
+              and on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) ALERTS{alertname="NomadAllocationsFailing", alertstate="firing"}
+          )
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state=~"stopped|scaled_to_zero"}
           unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_muted[10m])
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
-            and on (nomad_cluster, nomad_region) nomad_cluster_jobs
-            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
-          )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_repaired:info
         for: 10m
-        keep_firing_for: 4m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -294,7 +303,6 @@ groups:
             which names their nodes.
           runbook_url: '{{ with query "nomad_exporter_build_info" }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAllocationsUnknown'
 
-      # Like NomadAllocationsFailing, this alert ends when the exporter's problem of the job ends.
       - alert: NomadTaskRestarting
         expr: |
           sum without (agent, alloc_id) (nomad:task_restarting:count and nomad:task_restarting:count offset 3m)
@@ -304,11 +312,7 @@ groups:
             last_over_time(nomad_job_muted[70m])
             unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
           )
-          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
-            last_over_time(nomad:job_problem:confirmed{kind!~"deployment_waits|job_unread"}[1h])
-            and on (nomad_cluster, nomad_region) nomad_cluster_jobs
-            unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_problem:confirmed
-          )
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad:job_repaired:info
         for: 2m
         labels:
           severity: warning
@@ -345,8 +349,18 @@ groups:
             last_over_time(nomad_job_muted[70m])
             unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_info[3m])
           )
+          # The kills before a repair no longer count, but a later kill does.
+          unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+            nomad_problem_start_timestamp_seconds{cause="ended", nomad_job!="", kind!="deployment_waits"}
+            or nomad:job_repaired:info unless on (nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+              ALERTS{alertname="NomadTaskOutOfMemory"}
+              or label_replace(label_replace(
+                nomad_client_allocs_oom_killed{agent!=""},
+                "nomad_job", "$1", "exported_job", "(.+?)(/(dispatch|periodic)-.*)?"),
+                "nomad_namespace", "$1", "namespace", "(.+)")
+            )
+          )
         for: 0s
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -445,6 +459,11 @@ groups:
             and on (nomad_cluster, nomad_region, agent) max_over_time(up{agent!=""}[3m]) == 1
           )
 
+      # One series for each region with working telemetry, so that looking back for a week is cheap in a large fleet.
+      - record: nomad:telemetry_scraped_region:info
+        expr: group by (nomad_cluster, nomad_region) (up{agent!=""} == 1)
+
+      # Nomad's telemetry is off by default, so failed scrapes are a fault only in a region where a scrape has worked.
       # An agent that is down has its own alert. Failed polls have no region, so nomad_agent_info provides it.
       - alert: NomadTelemetryMissing
         expr: |
@@ -455,6 +474,8 @@ groups:
               unless on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_failing{source="self"}[3m])
             )
           )
+          and on (nomad_cluster, nomad_region) last_over_time(nomad:telemetry_scraped_region:info[7d])
+          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryMissing"})
         for: 10m
         labels:
           severity: warning
@@ -482,6 +503,7 @@ groups:
                 )
               ) == 6
           )
+          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_job_summary"})
         for: 15m
         labels:
           severity: warning
@@ -504,6 +526,7 @@ groups:
             nomad:telemetry_scraped_leader:info
             unless on (nomad_cluster, nomad_region, agent) last_over_time(nomad_nomad_broker_total_ready[3m])
           )
+          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_broker_series"})
         for: 15m
         labels:
           severity: warning
@@ -529,6 +552,7 @@ groups:
             )
             and on (nomad_cluster, nomad_region, agent) last_over_time(nomad_agent_info{role=~".*client"}[3m])
           )
+          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_host_series"})
         for: 15m
         labels:
           severity: warning
@@ -564,6 +588,7 @@ groups:
               and on ()
                 (last_over_time(nomad_client_uptime{agent=""}[3m]) unless on (host) nomad_client_uptime{agent!="",host!=""})
           )
+          or group by (nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTelemetryIncomplete", cause="no_labels"})
         for: 15m
         labels:
           severity: warning

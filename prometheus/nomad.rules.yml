@@ -23,7 +23,8 @@
 #   0.9        NomadPollFailing: the share of the scrapes in 5 minutes. A large fleet always has some time-outs.
 #   20         NomadAllPollsFailing: seconds without an answer. Verdicts expire after 45 seconds (--poll.max-age).
 #   [135s]     NomadClientsNotPolled: how long an exporter may be away if no other exporter has its filter.
-#   [1d]       NomadExporterDown, NomadClientsNotPolled: how long an exporter that has vanished is missed.
+#   [1d]       NomadExporterDown, NomadClientsNotPolled: how long an exporter that has vanished is missed. Its alerts
+#              are held for as long.
 #
 # When you change a rule:
 # - `agent` is unique only within one exporter and cluster. Join the series of one exporter on job, instance,
@@ -220,10 +221,46 @@ groups:
             unless on (job, instance, nomad_cluster, agent) nomad_problem_start_timestamp_seconds{cause="recurring"}
           )
 
-  # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a client, so they are cheap.
+  # A lost quorum must not wait for a long evaluation_interval. These rules read no series of a healthy client, so they
+  # are cheap.
   - name: nomad-quorum
     interval: 15s
     rules:
+      # The firing alerts that must not end yet. Most rules outside the group nomad-problems add them in their last line.
+      - record: nomad:alert:held
+        expr: |
+          # No exporter of the cluster can tell.
+          ALERTS{alertstate="firing", alertname=~"Nomad.+", nomad_job=""} and on (job) nomad:exporter_settled:bool == 0
+            unless on (job, nomad_cluster) (nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1)
+          or ALERTS{alertstate="firing", alertname=~"NomadTelemetry.+"} and on () nomad:exporter_settled:bool == 0
+            unless on (nomad_cluster) (nomad:exporter_agents:count and on (job, instance) nomad:exporter_settled:bool == 1)
+          or ALERTS{alertstate="firing", alertname="NomadClientsIneligible"}
+            and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="nodes_unread"}
+            unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
+          # An exporter has restarted since nomad:exporter_settled:bool was recorded.
+          or ALERTS{alertstate="firing", alertname=~"Nomad.+", nomad_job=""} and on (job) (
+            nomad_exporter_http_requests_total{code="200"} offset 1m
+            unless nomad_exporter_http_requests_total{code="200"} >= nomad_exporter_http_requests_total{code="200"} offset 1m
+            and on (job, instance) nomad:exporter_settled:bool == 1
+          )
+          # Every exporter still has the series of the outage, or of the agent's problem.
+          or ALERTS{alertstate="firing", alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"}
+            and on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
+            unless on (job, nomad_cluster, nomad_region) (
+              nomad_cluster_has_leader
+              unless on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind=~"quorum_lost|no_leader|leader_hangs"}
+            )
+          or (
+            ALERTS{alertstate="firing", alertname="NomadAgentNotLive"} and on (job, nomad_cluster, agent, member)
+              (nomad_problem_start_timestamp_seconds{kind="agent_silent"} or nomad_problem_start_timestamp_seconds{kind="client_silent", cause="ended"})
+            or ALERTS{alertstate="firing", alertname=~"NomadLeaderContactLost|NomadApplyLag"}
+              and on (job, nomad_cluster, agent, member) nomad_problem_start_timestamp_seconds{kind="agent_not_ready"}
+          )
+            unless on (job, nomad_cluster, agent, member) (
+              nomad:agent_info:view{role!="client"} and on (job, instance) nomad_exporter_build_info
+              unless on (job, instance, nomad_cluster, agent) nomad_problem_start_timestamp_seconds{kind=~"agent_silent|agent_not_ready"}
+            )
+
       # The monitored servers: those of the exporter that monitors most, plus one for each exporter on a server.
       - record: nomad:cluster_servers:count
         expr: |
@@ -291,19 +328,23 @@ groups:
             unless on (job, nomad_cluster, nomad_region)
               max by (job, nomad_cluster, nomad_region) (max_over_time(nomad_cluster_servers{state!="not_live"}[75s])) == 0
           )
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadQuorumLost"})
         for: 0s
-        keep_firing_for: 7m
         labels:
           severity: critical
           alert_source: nomad-exporter
           nomad_fault: servers
         annotations:
           summary: >-
+            {{ if ge $value 0.0 -}}
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} had lost its quorum.
+            {{- else -}}
             Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no quorum:
             {{ with printf "nomad:cluster_servers_live:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             of
             {{ with printf "nomad:cluster_servers:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
             servers respond. Nomad cannot place or replace allocations.
+            {{- end }}
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
@@ -311,6 +352,158 @@ groups:
             First look: `nomad server members`.
             If too many servers are lost for good, follow https://developer.hashicorp.com/nomad/docs/manage/outage-recovery
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadQuorumLost'
+
+      # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
+      # An election in a wide-area cluster takes up to half a minute.
+      - alert: NomadNoLeader
+        expr: |
+          nomad:cluster_has_leader:best == 0
+          and on (job, nomad_cluster, nomad_region) (
+            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
+              last_over_time(nomad_agent_leader_reachable[3m])
+              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
+            ) == 0
+            or nomad:cluster_failure_tolerance:best < 0
+          )
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoLeader"})
+        for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader. Nomad cannot place or replace
+            allocations.
+          description: >-
+            {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
+            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
+            elect a leader when most of them reach each other.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
+
+      # The servers still reach the leader, so they start no election by themselves.
+      - alert: NomadLeaderHangs
+        expr: |
+          min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="no_leader"}[3m])) == 1
+          and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 1
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderHangs"})
+        for: 2m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
+            cannot place or replace allocations.
+          description: >-
+            Restart the leader, and no other server.
+            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
+            which names the leader.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
+
+      # Each confirmed problem of an agent once, however many exporters report it. A restarted exporter waits again, so
+      # a problem stays confirmed for as long as an exporter reports it.
+      - record: nomad:agent_problem:confirmed
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member, kind, cause) (
+            nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"agent_silent|client_silent|agent_not_ready", cause!="ended"}
+            or nomad:agent_problem:confirmed
+              and on (job, nomad_cluster, nomad_region, agent, kind, cause) nomad_problem_start_timestamp_seconds
+          )
+
+      # One exporter cannot know whether another reaches the agent, or that an exporter has vanished with its agent. So
+      # the records above say who does not respond, and the problem says when the wait for a reboot is over.
+      # Discovery drops a dead server that gossip lists as left. Its alert then lasts while the region lacks a voter.
+      - alert: NomadAgentNotLive
+        expr: |
+          max by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            label_replace(
+              label_replace(
+                (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
+                unless nomad:client_unreachable:info,
+                "nomad_fault", "servers", "role", "server.*"
+              ),
+              "nomad_fault", "clients", "role", "client"
+            )
+          )
+          and on (job, nomad_cluster, agent) (
+            nomad:agent_problem:confirmed{kind=~"agent_silent|client_silent"}
+            or nomad:agent_gone:timestamp offset 2m
+            or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
+          )
+          or nomad:agent_silent:recurring unless on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
+          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
+            ALERTS{alertname="NomadAgentNotLive", alertstate="firing", nomad_fault="servers"}
+          )
+            and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count < nomad:cluster_voters_expected:best
+            unless on (job, nomad_cluster, agent) (nomad_agent_info{role!="client"} and nomad_agent_info{role!="client"} offset 90s)
+          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (nomad:alert:held{alertname="NomadAgentNotLive"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations:
+          summary: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
+            {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
+            {{- else -}}
+            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            not respond to any exporter.{{ if eq $labels.nomad_fault "servers" }} Stop no other server.{{ end }}
+            {{- end }}
+          description: >-
+            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
+            Restart a running server only if this command on the exporter's machine allows it:
+            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
+
+      # If no server has a leader, NomadNoLeader fires instead. After an election, a server needs a moment to follow.
+      - alert: NomadLeaderContactLost
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_problem:confirmed{kind="agent_not_ready", cause=~"leader_contact_lost|leader_unreachable|no_leader"}
+          )
+          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
+          and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
+          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadLeaderContactLost"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
+            not reach the leader, although another server does.
+          description: >-
+            Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
+            leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
+
+      # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
+      - alert: NomadApplyLag
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent, member) (
+            nomad:agent_problem:confirmed{kind="agent_not_ready", cause="raft_apply_lag"}
+          )
+          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
+          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadApplyLag"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: servers
+        annotations:
+          summary: >-
+            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            responds, but does not keep up with the Raft log.
+          description: >-
+            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow.
+            First look: `df -h` on this server.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
 
   - name: nomad-clusters
     rules:
@@ -333,59 +526,6 @@ groups:
             * on (job, instance, nomad_cluster, agent, nomad_region) group_left (member) nomad:agent_info:view{role!="client"}
           )
 
-      # A server must report that it has no leader, because an exporter with a wrong certificate sees no leader either.
-      # An election in a wide-area cluster takes up to half a minute.
-      # An inhibited alert that outlasts its inhibition is sent after the repair. So this alert ends two minutes before
-      # NomadQuorumLost, and two minutes after NomadClientsNotReady.
-      - alert: NomadNoLeader
-        expr: |
-          nomad:cluster_has_leader:best == 0
-          and on (job, nomad_cluster, nomad_region) (
-            max by (job, nomad_cluster, nomad_region, agent, member, role, exporter) (
-              last_over_time(nomad_agent_leader_reachable[3m])
-              * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
-            ) == 0
-            or nomad:cluster_failure_tolerance:best < 0
-          )
-        for: 2m
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has no leader. Nomad cannot place or replace
-            allocations.
-          description: >-
-            {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
-            responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Restart no server that runs. The servers
-            elect a leader when most of them reach each other.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -stale=true`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNoLeader'
-
-      # The servers still reach the leader, so they start no election by themselves.
-      - alert: NomadLeaderHangs
-        expr: |
-          min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="no_leader"}[3m])) == 1
-          and on (job, nomad_cluster, nomad_region) nomad:cluster_has_leader:best == 1
-        for: 2m
-        keep_firing_for: 5m
-        labels:
-          severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            The leader of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} responds, but applies no changes. Nomad
-            cannot place or replace allocations.
-          description: >-
-            Restart the leader, and no other server.
-            First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`,
-            which names the leader.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderHangs'
-
       # Raft has one leader in a term, and a deposed leader steps down within seconds. So two leaders are two clusters.
       # Only the newest scrape counts, because the last claim of a dead leader proves nothing.
       - alert: NomadTwoLeaders
@@ -396,8 +536,10 @@ groups:
               * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
             )
           ) > 1
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadTwoLeaders"})
         for: 2m
-        keep_firing_for: 5m
+        # The alert lasts through a failed scrape.
+        keep_firing_for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -420,7 +562,9 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 4
           and on (job, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="leader_flapping"}
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadLeaderFlapping"})
         for: 2m
+        # The alert lasts until the next election, because this fault keeps returning.
         keep_firing_for: 10m
         labels:
           severity: warning
@@ -440,6 +584,7 @@ groups:
         expr: |
           nomad:cluster_failure_tolerance:best == 0
           and on (job, nomad_cluster, nomad_region) (nomad:cluster_voters_expected:best >= 3 or nomad:cluster_voters:count >= 3)
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadNoFailureTolerance"})
         for: 20m
         labels:
           severity: warning
@@ -461,6 +606,7 @@ groups:
       - alert: NomadVotersMissing
         expr: |
           nomad:cluster_voters:count < nomad:cluster_voters_expected:best
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadVotersMissing"})
         for: 20m
         labels:
           severity: warning
@@ -479,6 +625,7 @@ groups:
       - alert: NomadConflictingViews
         expr: |
           min by (job, nomad_cluster, nomad_region) (last_over_time(nomad_cluster_state{state="conflicting"}[3m])) == 1
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadConflictingViews"})
         for: 2m
         labels:
           severity: warning
@@ -505,6 +652,7 @@ groups:
               group by (job, instance, nomad_cluster, agent, member, nomad_region) (last_over_time(nomad_agent_member_info[3m]))
             and on (job, instance, nomad_cluster, agent, nomad_region) nomad:agent_info:view{role!="client"}
           )
+          or group by (job, nomad_cluster, nomad_region, member) (nomad:alert:held{alertname="NomadServerFailed"})
         for: 10m
         labels:
           severity: warning
@@ -525,6 +673,7 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
           != min by (job, nomad_cluster, nomad_region) (nomad:agent_known_peers:max)
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadServersNotConverging"})
         for: 15m
         labels:
           severity: warning
@@ -549,6 +698,7 @@ groups:
           ) == 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m]) > 0
           and on (job, nomad_cluster, nomad_region) last_over_time(nomad_agent_members{status="failed"}[3m] offset 3m) > 0
+          or group by (job, nomad_cluster, nomad_region) (last_over_time(nomad:alert:held{alertname="NomadRegionLost"}[2m]))
         for: 2m
         labels:
           severity: warning
@@ -578,6 +728,18 @@ groups:
             Finish the upgrade, servers before clients. First look: `nomad server members` and
             `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadVersionSkew'
+
+  - name: nomad-ephemeral-nodes
+    interval: 15s
+    rules:
+      # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
+      # `init` and the Helm chart replace the placeholders by the names under `ephemeralNodes`.
+      - record: nomad:node_ephemeral:info
+        expr: |
+          group by (job, nomad_cluster, nomad_region, agent) (
+            last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
+            or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
+          )
 
   - name: nomad-nodes
     rules:
@@ -640,6 +802,32 @@ groups:
           count by (job, nomad_cluster, nomad_region) (nomad:client_not_ready:info)
           or on (job, nomad_cluster, nomad_region) 0 * nomad:cluster_clients:count
 
+      # The wait is longer than a reboot. A single client raises NomadNodeDown instead.
+      - alert: NomadClientsNotReady
+        expr: |
+          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
+          and nomad:cluster_clients_not_ready:count >= 2
+          unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="warning"})
+        for: 10m
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+          nomad_fault: clients
+        annotations:
+          summary: &clients_not_ready >-
+            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
+            of
+            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
+            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or do not reach the servers.
+          description: &what_clients_share >-
+            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
+            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
+            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
+            these clients share, such as a network or a rack.
+            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
+
       # A draining node is ineligible, too. The wait is longer than usual maintenance.
       - alert: NomadClientsIneligible
         expr: |
@@ -647,8 +835,8 @@ groups:
             sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready", eligible="false"}[3m]))
             / sum without (eligible) (last_over_time(nomad_cluster_nodes{status="ready"}[3m]))
           ) >= 0.5
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsIneligible"})
         for: 2h
-        keep_firing_for: 5m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -676,9 +864,12 @@ groups:
               nomad:client_unreachable:info and on (job, nomad_cluster, nomad_region) nomad:cluster_clients:count > 10000
               unless nomad:client_unreachable:info offset 15m
             )
+            # The offsets would find a gap after the exporter was away.
+            or nomad:client_unreachable:info
+              and on (job, nomad_cluster, nomad_region) last_over_time(nomad:alert:held{alertname="NomadClientsUnreachable"}[15m])
           )
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsUnreachable"})
         for: 2m
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -695,30 +886,28 @@ groups:
             First look: `curl -s 'localhost:9441/?role=client&state=not_live'` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsUnreachable'
 
-  # The alerts that rest on the exporter's problems. The exporter has already waited, so a `for` adds to that wait.
+  # The exporter decides when these alerts begin and end. It has already waited, so a `for` adds to that wait.
+  # Keep causes and their effects in this one group. Prometheus evaluates different groups at different moments, and
+  # Alertmanager would report a repair that it has seen only in part.
   - name: nomad-problems
     interval: 15s
     rules:
-      # Nodes that are expected to vanish without a drain or a replacement, so that their loss raises no alert.
-      # `init` and the Helm chart replace the placeholders by the names under `ephemeralNodes`.
-      - record: nomad:node_ephemeral:info
+      # 1 for an exporter that has run for two minutes, so that it has found the faults again that are older than itself.
+      # 0 for an exporter that is newer, or is missed. A counter that has dropped shows a restart between two scrapes.
+      - record: nomad:exporter_settled:bool
         expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (
-            last_over_time(nomad_node_condition{node_pool=~"EPHEMERAL_POOLS"}[3m])
-            or last_over_time(nomad_node_condition{node_class=~"EPHEMERAL_CLASSES"}[3m])
+          group by (job, instance) (nomad_exporter_build_info and nomad_exporter_build_info offset 2m)
+            unless on (job, instance) (
+              nomad_exporter_http_requests_total{code="200"} offset 2m
+              unless nomad_exporter_http_requests_total{code="200"} >= nomad_exporter_http_requests_total{code="200"} offset 2m
+            )
+          or 0 * group by (job, instance) (
+            last_over_time(nomad_exporter_build_info[5m])
+            or last_over_time(ALERTS{alertname=~"NomadExporterDown|NomadClientsNotPolled"}[2m])
           )
 
-      # Each confirmed problem of an agent once, however many exporters report it. A restarted exporter waits again, so
-      # a problem stays confirmed for as long as an exporter reports it.
-      - record: nomad:agent_problem:confirmed
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member, kind, cause) (
-            nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"agent_silent|client_silent|agent_not_ready"}
-            or last_over_time(nomad:agent_problem:confirmed[5m])
-              and on (job, nomad_cluster, nomad_region, agent, kind, cause) nomad_problem_start_timestamp_seconds
-          )
-
-      # The same for nodes, from the exporters that read the nodes. While no exporter does, the problems are kept.
+      # Each confirmed problem of a node once, from the exporters that read the nodes. A restarted exporter waits again,
+      # so a problem stays while it is reported at all, and while no exporter can tell.
       # If any exporter calls a node replaced or drained, it is right, because another one may have lost its memory.
       - record: nomad:node_problem:confirmed
         expr: |
@@ -726,19 +915,75 @@ groups:
             (
               nomad_problem_start_timestamp_seconds{confirmed="true", kind="driver_unhealthy"}
               or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected"}
-                unless on (job, nomad_cluster, nomad_region, agent) nomad:node_ephemeral:info
-              or nomad_problem_start_timestamp_seconds
-                and on (job, nomad_cluster, nomad_region, agent, kind, driver) last_over_time(nomad:node_problem:confirmed[5m])
+                unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
+              or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
             )
             and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes
-            or last_over_time(nomad:node_problem:confirmed[5m])
+            or nomad:node_problem:confirmed
               and on (job, nomad_cluster) nomad_problem_start_timestamp_seconds{kind=~"nodes_unread|not_discovered"}
               unless on (job, nomad_cluster, nomad_region) nomad_cluster_nodes
+            or nomad:node_problem:confirmed{kind="node_disconnected"}
+              and on (job, nomad_cluster, nomad_region, agent) nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
+            or nomad:node_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
+              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_nodes and on (job, instance) nomad:exporter_settled:bool == 1)
           )
-          unless on (job, nomad_cluster, nomad_region, agent) nomad_node_condition{condition=~"replaced|drained"}
+          unless on (job, nomad_cluster, nomad_region, agent) (
+            nomad_node_condition{condition=~"replaced|drained"}
+            unless on (job, instance, nomad_cluster, nomad_region, agent) nomad_problem_start_timestamp_seconds{kind=~"node_lost|node_disconnected"}
+          )
+
+      # The same for jobs, without the labels that can change. A problem keeps the labels that it had at first.
+      # PromQL cannot select the labels of meta by their prefix, so `without` drops the usual labels of a target instead.
+      - record: nomad:job_problem:confirmed
+        expr: |
+          topk by (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity) (
+            1,
+            # An exporter that reads the jobs still reports the problem, or has not decided yet what it is.
+            nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
+              (nomad_problem_start_timestamp_seconds and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
+            or nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+              (nomad_problem_start_timestamp_seconds{confirmed="false"} and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
+            # The job runs nowhere, whether its tasks wait or fail.
+            or nomad:job_problem:confirmed{kind=~"job_down|job_starting"} and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity)
+              (nomad_problem_start_timestamp_seconds{kind=~"job_down|job_starting"} and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs)
+            # No exporter can tell, because it is away or new, or has not read the jobs, this job, or its failing checks.
+            or nomad:job_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
+              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
+            or nomad:job_problem:confirmed
+              and on (job, nomad_cluster) (nomad_problem_start_timestamp_seconds{kind=~"jobs_unread|not_discovered"} or nomad_cluster_jobs_monitored == 0)
+              unless on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
+            or nomad:job_problem:confirmed
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="unknown"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{condition="ok"}
+            or nomad:job_problem:confirmed
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="checks_failing"}[15m])
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) (
+                nomad_job_state{condition="ok", state!~"stopped|scaled_to_zero|drained"}
+                  and on (job, instance, nomad_cluster, nomad_region) nomad_problem_start_timestamp_seconds{kind="checks_unknown"}
+              )
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
+                sum without (task_group) (nomad_job_allocations_unknown_checks) == 0
+            # A restarted exporter finds no result of a periodic job whose runs Nomad has collected.
+            or nomad:job_problem:confirmed{kind="periodic_job_failed"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) last_over_time(nomad_job_state{state="succeeded"}[10m])
+            # The problem is new.
+            or on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind, severity)
+              group without (
+                confirmed, cause, summary, remedy, instance, namespace, pod, container, service, endpoint, node, cluster, region
+              ) (
+                nomad_problem_start_timestamp_seconds{confirmed="true", nomad_job!="", cause!="ended"}
+                and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs
+                unless (
+                  nomad_problem_start_timestamp_seconds{kind="job_starting"}
+                  and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, severity) nomad:job_problem:confirmed{kind="job_down"}
+                )
+              )
+          )
+          unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_muted
 
       # If more than half of the clients fail at once, the rest is unlikely to have room for their allocations.
-      # The alert comes together with those about the single clients. Without a list of nodes, it waits five minutes.
+      # The alert comes and goes with those about the single clients. Without a list of nodes, it waits five minutes.
       - alert: NomadClientsNotReady
         expr: |
           nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
@@ -747,36 +992,15 @@ groups:
             count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"})
               / nomad:cluster_clients:count > 0.5
             or nomad:cluster_clients_not_ready:count offset 5m / nomad:cluster_clients:count offset 5m > 0.5
+            or group by (job, nomad_cluster, nomad_region) (ALERTS{alertname="NomadClientsNotReady", severity="critical"})
           )
+          or count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > 1
+            and count by (job, nomad_cluster, nomad_region) (nomad:node_problem:confirmed{kind=~"node_lost|node_disconnected"}) > nomad:cluster_clients:count / 2
+            and on (job, nomad_cluster, nomad_region) ALERTS{alertname="NomadClientsNotReady", alertstate="firing", severity="critical"}
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadClientsNotReady", severity="critical"})
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: critical
-          alert_source: nomad-exporter
-          nomad_fault: clients
-        annotations:
-          summary: &clients_not_ready >-
-            {{ with printf "nomad:cluster_clients_not_ready:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            of
-            {{ with printf "nomad:cluster_clients:count{job=%q, nomad_cluster=%q, nomad_region=%q}" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | value }}{{ else }}some{{ end }}
-            clients of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are down or do not reach the servers.
-          description: &what_clients_share >-
-            {{ with printf "topk(5, nomad:client_not_ready:info{job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ or .Labels.member .Labels.agent }}{{ end }}. {{ end }}Before you restart any client, look for what
-            these clients share, such as a network or a rack.
-            First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}' -verbose`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
-
-      # The wait is longer than a reboot. A single client raises NomadNodeDown instead.
-      - alert: NomadClientsNotReady
-        expr: |
-          nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.1
-          and nomad:cluster_clients_not_ready:count >= 2
-          unless nomad:cluster_clients_not_ready:count / nomad:cluster_clients:count > 0.5
-        for: 10m
-        labels:
-          severity: warning
           alert_source: nomad-exporter
           nomad_fault: clients
         annotations:
@@ -784,44 +1008,38 @@ groups:
           description: *what_clients_share
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadClientsNotReady'
 
-      # This warning and the next must outlast the warning NomadClientsNotReady, which they inhibit.
       - alert: NomadNodeDown
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_lost"})
+        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_lost"})
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
           nomad_fault: clients
         annotations:
           summary: &node_summary >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "summary" }}
             {{- else -}}
             Client {{ $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} was missing when the nodes
             were last read.
             {{- end }}
           description: &node_remedy >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent | query -}}
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, kind=~"node_lost|node_disconnected"`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_nodes` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
             {{ . | first | label "remedy" }}
             {{- else -}}
             First look: `nomad node status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
             {{- end }}
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadNodeDown'
 
-      # A disconnected node goes down when its allocations expire. This alert is kept until NomadNodeDown then fires.
       - alert: NomadNodeDisconnected
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent) (
-            nomad:node_problem:confirmed{kind="node_disconnected"}
-            or nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
-              and on (job, nomad_cluster, nomad_region, agent) ALERTS{alertname="NomadNodeDisconnected", alertstate="firing"}
-          )
+        expr: group by (job, nomad_cluster, nomad_region, agent) (nomad:node_problem:confirmed{kind="node_disconnected"})
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -833,118 +1051,203 @@ groups:
 
       # One alert for each driver, because a bad update breaks a driver on all clients at once.
       - alert: NomadDriverUnhealthy
-        expr: |
-          count by (job, nomad_cluster, nomad_region, driver) (nomad:node_problem:confirmed{kind="driver_unhealthy"})
+        expr: count by (job, nomad_cluster, nomad_region, driver) (nomad:node_problem:confirmed{kind="driver_unhealthy"})
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
           nomad_fault: drivers
         annotations:
           summary: >-
-            The task driver {{ $labels.driver }} is unhealthy on {{ $value }}
-            {{ if eq $value 1.0 }}client{{ else }}clients{{ end }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
-            {{- with printf `topk(5, group by (agent) (nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q}))`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver | query }} Among
-            them:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
-            {{ .Labels.agent }}{{ end }}.{{ end }}
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, driver=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.driver -}}
+            {{ $broken := printf `group by (agent) ({%s, cause!="ended"})` $about | query -}}
+            {{ if and (not $broken) (printf `{%s}` $about | query) }}Ended: the{{ else }}The{{ end }}
+            task driver {{ $labels.driver }} is unhealthy
+            {{- range $i, $each := sortByLabel "agent" $broken }}{{ if lt $i 3 }}{{ if $i }},{{ else }} on{{ end }}
+            {{ .Labels.agent }}{{ end }}{{ end }}{{ if gt (len $broken) 3 }} and {{ len (slice $broken 3) }} more{{ end }}
+            in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}.
           description: >-
             Nomad places no allocation there that needs this driver. Repair what the driver depends on, such as
             the Docker daemon. Do not restart Nomad instead, because that can hide the fault.
             First look: `curl -s localhost:9441/` on the exporter's machine, which shows the driver's own message.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDriverUnhealthy'
 
-      # One exporter cannot know whether another reaches the agent, or that an exporter has vanished with its agent. So
-      # the records above say who does not respond, and the problem says when the wait for a reboot is over.
-      # Discovery drops a dead server that gossip lists as left. Its alert then lasts while the region lacks a voter.
-      - alert: NomadAgentNotLive
+      # Evaluations are due and nobody processes them, as when the scheduler is paused.
+      # An exporter that no longer reads the jobs is believed only as long as no other exporter reads them.
+      - alert: NomadSchedulingStalled
         expr: |
-          max by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
-            label_replace(
-              label_replace(
-                (nomad:agent_not_live:timestamp{role!="client"} or nomad:agent_not_live:timestamp > time() - 86400)
-                unless nomad:client_unreachable:info,
-                "nomad_fault", "servers", "role", "server.*"
-              ),
-              "nomad_fault", "clients", "role", "client"
+          group by (job, nomad_cluster, nomad_region) (
+            nomad_problem_start_timestamp_seconds{kind="scheduling_stalled", confirmed="true"}
+            unless on (job, instance, nomad_cluster, nomad_region) (
+              nomad_problem_start_timestamp_seconds{kind="jobs_unread"} and on (job, nomad_cluster, nomad_region) nomad_cluster_jobs
             )
           )
-          and on (job, nomad_cluster, agent) (
-            nomad:agent_problem:confirmed{kind=~"agent_silent|client_silent"}
-            or nomad:agent_gone:timestamp offset 2m
-            or ALERTS{alertname="NomadAgentNotLive", alertstate="firing"}
-          )
-          or nomad:agent_silent:recurring unless on (job, nomad_cluster, nomad_region, agent) nomad:node_down:info
-          or group by (job, nomad_cluster, nomad_region, agent, member, nomad_fault) (
-            ALERTS{alertname="NomadAgentNotLive", alertstate="firing", nomad_fault="servers"}
-          )
-            and on (job, nomad_cluster, nomad_region) nomad:cluster_voters:count < nomad:cluster_voters_expected:best
-            unless on (job, nomad_cluster, agent) nomad:agent_info:view{role!="client"}
+          or group by (job, nomad_cluster, nomad_region) (ALERTS{alertname="NomadSchedulingStalled", alertstate="firing"})
+            and on (job) (nomad:exporter_settled:bool == 0 or nomad_problem_start_timestamp_seconds{kind="jobs_unread"})
+            unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) nomad:exporter_settled:bool == 1)
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
+          nomad_fault: scheduler
         annotations:
           summary: >-
-            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, agent=%q, member=%q, kind=~"agent_silent|client_silent"}`
-            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.agent $labels.member | query -}}
-            {{ if eq $labels.nomad_fault "servers" }}Server {{ end }}{{ . | first | label "summary" }}
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "summary" }}
+            {{- else }}Work waited for the scheduler of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} when it was last seen.{{ end }}
+          description: >-
+            {{ with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="scheduling_stalled"}`
+            $labels.job $labels.nomad_cluster $labels.nomad_region | query }}{{ . | first | label "remedy" }}{{ end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadSchedulingStalled'
+
+      # The alerts about a job are warnings, or critical if --verdict.critical-jobs selects the job, so each has two rules.
+      # They have the labels of nomad_job_meta, by which alertmanager.yml can route them to a team.
+      # Their texts are those of an exporter that reads the jobs, if there is such an exporter.
+      - alert: NomadJobDown
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-down
+          summary: &summary >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "summary" }}
             {{- else -}}
-            Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
-            not respond to any exporter.{{ if eq $labels.nomad_fault "servers" }} Stop no other server.{{ end }}
+            Job {{ $labels.nomad_namespace }}/{{ $labels.nomad_job }} in {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
+            had this problem when it was last seen, and no repair has been seen since.
             {{- end }}
-          description: >-
-            The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
-            Restart a running server only if this command on the exporter's machine allows it:
-            `curl -s 'localhost:9441/health/quorum?cluster={{ urlquery $labels.nomad_cluster }}&agent={{ urlquery $labels.agent }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadAgentNotLive'
+          description: &remedy >-
+            {{ $about := printf `__name__="nomad_problem_start_timestamp_seconds", job=%q, nomad_cluster=%q, nomad_region=%q, nomad_namespace=%q, nomad_job=%q`
+            $labels.job $labels.nomad_cluster $labels.nomad_region $labels.nomad_namespace $labels.nomad_job -}}
+            {{ $reads := `and on (job, instance, nomad_cluster, nomad_region) nomad_cluster_jobs` -}}
+            {{ with printf `{%[1]s, cause!="ended"} %[2]s or on () {%[1]s} %[2]s or on () {%[1]s}` $about $reads | query -}}
+            {{ . | first | label "remedy" }}
+            {{- else -}}
+            First look: `nomad job status -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'
+            -namespace {{ $labels.nomad_namespace }} -- '{{ reReplaceAll `'` `'\''` $labels.nomad_job }}'`.
+            {{- end }}
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDown'
 
-      # If no server has a leader, NomadNoLeader fires instead. After an election, a server needs a moment to follow.
-      - alert: NomadLeaderContactLost
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_problem:confirmed{kind="agent_not_ready", cause=~"leader_contact_lost|leader_unreachable|no_leader"}
-          )
-          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
-          and on (job, nomad_cluster, nomad_region) min_over_time(nomad:cluster_has_leader:best[1m]) == 1
+      - alert: NomadJobDown
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_down", severity="warning"})
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
-            not reach the leader, although another server does.
-          description: >-
-            Stop no other server, because the quorum cannot rely on this one. Check port 4647 between this server and the
-            leader. First look: `nomad operator raft list-peers -region '{{ reReplaceAll `'` `'\''` $labels.nomad_region }}'`.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadLeaderContactLost'
+        annotations: *job-down
 
-      # The causes are a full disk, a state machine that hangs, or a backlog above --verdict.max-apply-lag.
-      - alert: NomadApplyLag
-        expr: |
-          group by (job, nomad_cluster, nomad_region, agent, member) (
-            nomad:agent_problem:confirmed{kind="agent_not_ready", cause="raft_apply_lag"}
-          )
-          and on (job, nomad_cluster, nomad_region, agent, member) nomad:agent_ready:best{role!="client"} == 0
+      # A batch job or a run that does not get going counts, too.
+      - alert: NomadJobNotStarting
+        expr: group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="critical"})
         for: 0s
-        keep_firing_for: 3m
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-not-starting
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobNotStarting'
+
+      - alert: NomadJobNotStarting
+        expr: group without (kind) (nomad:job_problem:confirmed{kind=~"job_starting|job_faulty", severity="warning"})
+        for: 0s
         labels:
           severity: warning
           alert_source: nomad-exporter
-          nomad_fault: servers
-        annotations:
-          summary: >-
-            Server {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }}
-            responds, but does not keep up with the Raft log.
-          description: >-
-            Stop no other server, because the quorum cannot rely on this one. Its disk may be full or slow.
-            First look: `df -h` on this server.
-          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadApplyLag'
+        annotations: *job-not-starting
+
+      - alert: NomadJobDegraded
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-degraded
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobDegraded'
+
+      - alert: NomadJobDegraded
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_degraded", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-degraded
+
+      # A batch job, a run or a new version waits for a client. A service that lacks allocations has an alert above.
+      - alert: NomadJobUnplaceable
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &job-unplaceable
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobUnplaceable'
+
+      - alert: NomadJobUnplaceable
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="job_unplaceable", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *job-unplaceable
+
+      # If the job also lacks allocations, its problem is of another kind, and only the deployment shows the failure.
+      - alert: NomadDeploymentFailed
+        expr: |
+          group without (kind) (
+            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="critical"}
+            or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="critical"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
+          )
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &deployment-failed
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadDeploymentFailed'
+
+      - alert: NomadDeploymentFailed
+        expr: |
+          group without (kind) (
+            nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="warning"}
+            or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="warning"}
+              and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
+          )
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *deployment-failed
+
+      - alert: NomadPeriodicJobOverdue
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="critical"})
+        for: 0s
+        labels:
+          severity: critical
+          alert_source: nomad-exporter
+        annotations: &periodic-job-overdue
+          summary: *summary
+          description: *remedy
+          runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadPeriodicJobOverdue'
+
+      - alert: NomadPeriodicJobOverdue
+        expr: group without (kind) (nomad:job_problem:confirmed{kind="periodic_job_overdue", severity="warning"})
+        for: 0s
+        labels:
+          severity: warning
+          alert_source: nomad-exporter
+        annotations: *periodic-job-overdue
 
   - name: nomad-agents
     rules:
@@ -955,6 +1258,7 @@ groups:
             last_over_time(nomad_agent_serf_health_score[3m])
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) >= 1
+          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipUnhealthy"})
         for: 15m
         labels:
           severity: warning
@@ -976,6 +1280,7 @@ groups:
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_info:view{role!="client"}
           ) == 0
           and on (job, nomad_cluster) last_over_time(nomad_agent_serf_encrypted[3m]) == 1
+          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadGossipEncryptionOff"})
         for: 2m
         labels:
           severity: warning
@@ -1045,7 +1350,6 @@ groups:
         expr: |
           nomad:unselected_clients:count and on (job, nomad_cluster, nomad_region) nomad:exporter_missed:info
         for: 0s
-        keep_firing_for: 3m
         labels:
           severity: warning
           alert_source: nomad-exporter
@@ -1081,7 +1385,6 @@ groups:
           group by (job) (last_over_time(nomad_exporter_build_info[1d]))
           unless on (job) last_over_time(nomad_exporter_build_info[3m])
         for: 2m
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1116,7 +1419,6 @@ groups:
         expr: |
           sum by (job) (nomad:exporter_agents_stalled:count) >= sum by (job) (nomad:exporter_agents:count)
         for: 2m
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1191,8 +1493,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_agents{state="polled"}[3m]) == 0)
           unless on (job, nomad_cluster) nomad:exporter_agents:count
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="critical"})
         for: 2m
-        keep_firing_for: 5m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1209,6 +1511,7 @@ groups:
       - alert: NomadDiscoveryFailing
         expr: |
           group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_failing[3m]))
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadDiscoveryFailing", severity="warning"})
         for: 10m
         labels:
           severity: warning
@@ -1226,6 +1529,7 @@ groups:
         expr: |
           max by (job, nomad_cluster, nomad_region) (last_over_time(nomad_exporter_discovery_answering_seeds[3m])) == 0
           unless on (job, nomad_cluster, nomad_region) last_over_time(nomad_exporter_discovery_failing[3m])
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadSeedsDown"})
         for: 20m
         labels:
           severity: warning
@@ -1243,6 +1547,7 @@ groups:
       - alert: NomadAgentsRefused
         expr: |
           max by (job, nomad_cluster, nomad_region, reason) (last_over_time(nomad_exporter_discovery_refused_agents[3m])) > 0
+          or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadAgentsRefused"})
         for: 10m
         labels:
           severity: warning
@@ -1303,6 +1608,7 @@ groups:
             nomad:credential_expiring:instance
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
           )
+          or nomad:credential_expiring:seconds and on (job, nomad_cluster) nomad:alert:held{alertname=~".+Expiring"}
 
       # One alert for each reason, because a rejected token concerns every agent. Dead agents have their own alerts.
       - alert: NomadPollFailing
@@ -1320,6 +1626,7 @@ groups:
             )
             unless on (job, nomad_cluster, nomad_region, agent, member, role, exporter) nomad:agent_silent:info
           )
+          or group by (job, nomad_cluster, nomad_region, reason) (nomad:alert:held{alertname="NomadPollFailing"})
         for: 2m
         labels:
           severity: warning
@@ -1354,8 +1661,10 @@ groups:
             nomad:region_agents:count and on (job, instance) nomad_exporter_build_info
             unless nomad:region_agents:count <= count by (job, instance, nomad_cluster, nomad_region) (nomad:agent_poll_failed:view)
           )
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadAllPollsFailing"})
         for: 0s
-        keep_firing_for: 5m
+        # The alert lasts until the alerts that it inhibits have ended.
+        keep_firing_for: 2m
         labels:
           severity: critical
           alert_source: nomad-exporter
@@ -1374,6 +1683,7 @@ groups:
             nomad:agent_acl_off:instance
             * on (job, instance, nomad_cluster, agent) group_left (nomad_region, member, role, exporter) nomad:agent_access_fault:view
           )
+          or group by (job, nomad_cluster, nomad_region, agent, member) (nomad:alert:held{alertname="NomadAclOff"})
         for: 2m
         labels:
           severity: warning
@@ -1421,7 +1731,8 @@ groups:
       - alert: NomadExporterTokenExpiring
         expr: |
           min by (job, nomad_cluster, nomad_region) (nomad:credential_expiring:seconds{credential="token"})
-          or group by (job, nomad_cluster, nomad_region) (nomad_problem_start_timestamp_seconds{kind="jobs_token_expiring"})
+          or group by (job, nomad_cluster, nomad_region) (last_over_time(nomad_problem_start_timestamp_seconds{kind="jobs_token_expiring"}[90s]))
+          or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadExporterTokenExpiring"})
         for: 1m
         labels:
           severity: warning

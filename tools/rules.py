@@ -13,13 +13,13 @@ from nomad_exporter.cli.init.rules import Rule as Rule
 from nomad_exporter.cli.init.rules import RuleChanges, change_rules
 
 RULES = Path(__file__).parent.parent / "prometheus" / "nomad.rules.yml"
-"""The rules for the exporter's metrics about agents, clusters and itself."""
+"""The rules for the exporter's metrics about agents, clusters, jobs and itself."""
 
 WORKLOAD_RULES = RULES.with_name("nomad-workloads.rules.yml")
 """The rules for Nomad's own telemetry."""
 
 JOB_RULES = RULES.with_name("nomad-jobs.rules.yml")
-"""The rules for the state of jobs, as the exporter judges it."""
+"""The rules for runs and deployments of jobs, and for jobs that cannot be read. They need ``RULES``."""
 
 FILES = (RULES, JOB_RULES, WORKLOAD_RULES)
 
@@ -40,6 +40,16 @@ def load_rules(files: Sequence[Path] = FILES) -> Sequence[Rule]:
 def load_alerts(files: Sequence[Path] = FILES) -> Sequence[Rule]:
     """Return the alerting rules; two of them have the same name if they differ in severity."""
     return [rule for rule in load_rules(files) if "alert" in rule]
+
+
+def load_job_alerts() -> Sequence[Rule]:
+    """Return the alerting rules that need an exporter which reads jobs."""
+    with_causes = [
+        alert
+        for alert in load_alerts([RULES])
+        if "nomad:job_problem:confirmed" in alert["expr"] or alert["alert"] == "NomadSchedulingStalled"
+    ]
+    return [*with_causes, *load_alerts([JOB_RULES])]
 
 
 def link_runbooks(rules: str, address: str) -> str:

@@ -75,7 +75,7 @@ CASES: Mapping[str, tuple[Series, Mapping[float, Firing]]] = {
     ),
     "alert ends with a new exporter": (
         A | removed(B) | begun(TWIN_OF_B, CHANGE + 4),
-        {CHANGE + 4: MISSED, CHANGE + 8: {}},
+        {CHANGE + 3: MISSED, CHANGE + 4: {}},
     ),
     "loss of all exporters is left to the critical alert": (
         removed(A | B),

@@ -212,6 +212,7 @@ NOTIFICATIONS: Mapping[str, tuple[str, str | None, str | None]] = {
     "deployment-fails": ("NomadDeploymentFailed", "api", "web"),
     "job-does-not-fit": ("NomadJobDown", "too-big", None),
     "task-crashes": ("NomadJobDown", "crashes", None),
+    "task-out-of-memory": ("NomadJobDown", "leaks", None),
 }
 """For some incidents, the name, the job and the team of the only alert that Alertmanager does not inhibit."""
 
@@ -236,13 +237,6 @@ def test_incident_is_one_notification(timeline_of, tmp_path, name):
 def test_lost_quorum_is_notified_with_the_dead_servers(timeline_of, tmp_path):
     name = "quorum-lost"
     expected = [*[("NomadAgentNotLive", None, None)] * 2, ("NomadQuorumLost", None, None)]
-
-    assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
-
-
-def test_lack_of_memory_is_notified_beside_the_outage(timeline_of, tmp_path):
-    name = "task-out-of-memory"
-    expected = [("NomadJobDown", "leaks", None), ("NomadTaskOutOfMemory", "leaks", None)]
 
     assert_notified(timeline_of(name)[COURSES[name].fire_within], expected, tmp_path)
 

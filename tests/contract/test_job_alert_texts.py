@@ -15,9 +15,9 @@ from tests.support.job_server import read_recording
 from tests.support.region_jobs import REGION, given_up, read
 from tests.support.rule_tests import ended, firing_alerts, labelled, problem
 from tests.support.situations import findings_of
-from tools.rules import JOB_RULES, load_alerts
+from tools.rules import JOB_RULES, RULES, load_job_alerts
 
-NAMES = {alert["alert"] for alert in load_alerts([JOB_RULES])}
+NAMES = {alert["alert"] for alert in load_job_alerts()}
 
 ODD_IDS = ("-rf", "it's", "'';id;'", "$(id)`id`$1", 'a/b?c%s"<d>\\', "{{.}}", "задача.*")
 
@@ -39,7 +39,7 @@ def series():
 
 
 def alerts_by_job(series, folder):
-    found = firing_alerts(series, NAMES, 3, folder, JOB_RULES)
+    found = firing_alerts(series, NAMES, 3, folder, (RULES, JOB_RULES))
     alerts = {labels["nomad_job"]: (labels, texts) for labels, texts in found}
     assert len(alerts) == len(found)
     return alerts
@@ -62,7 +62,7 @@ def test_alert_has_the_texts_of_the_exporter_whatever_the_id(alerts, name):
     _, texts = alerts[name]
     _, _, command = texts["description"].partition("First look: ")
 
-    assert texts["summary"] == f"Job shop/{name} is down in default/global: 0 of 2 running; Nomad has given up."
+    assert texts["summary"] == f"Job shop/{name} is down in default/global: Nomad has given up. 0 of 2 running."
     assert shlex.split(command)[-1] == name
 
 
@@ -94,6 +94,23 @@ def test_alert_has_the_meta_and_the_severity_of_its_job_and_nothing_of_an_export
     }
 
 
+@pytest.mark.parametrize("blind", ["e1", "e2"])
+def test_alert_has_the_present_text_of_the_exporter_that_reads_the_jobs(tmp_path, blind):
+    series = {}
+    for instance in ("e1", "e2"):
+        region = f'job="nomad",instance="{instance}",nomad_cluster="prod",nomad_region="eu"'
+        job = f'{region},nomad_namespace="shop",nomad_job="web",severity="warning"'
+        text = "outdated" if instance == blind else "present"
+        series[problem(job, "job_down", cause="exited", summary=text, remedy=text)] = [(1, 10)]
+        if instance != blind:
+            series[f"nomad_cluster_jobs{{{region}}}"] = [(1, 10)]
+            series[problem(job, "job_degraded", cause="ended", summary="ended")] = [(1, 10)]
+
+    _, texts = alerts_by_job(series, tmp_path)["web"]
+
+    assert (texts["summary"], texts["description"]) == ("present", "present")
+
+
 def test_one_rule_of_the_manual_alerts_on_every_problem(series, tmp_path):
     manual = (JOB_RULES.parent.parent / "docs" / "problems.md").read_text()
     rule = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
@@ -116,7 +133,7 @@ def test_each_broken_job_of_a_real_cluster_raises_an_alert_and_no_other_job_does
     broken |= {key for key, verdict in verdicts.items() if verdict.state == "rolled_back"}
     findings = findings_of(jobs=[RegionJobs(REGION, judged, age=0.0)], at=now + 600)
 
-    found = firing_alerts(exported(findings), NAMES, 2, tmp_path, JOB_RULES)
+    found = firing_alerts(exported(findings), NAMES, 2, tmp_path, (RULES, JOB_RULES))
 
     assert len(broken) > 10
     assert sorted((labels["nomad_namespace"], labels["nomad_job"]) for labels, _ in found) == sorted(broken)

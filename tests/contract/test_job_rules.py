@@ -11,7 +11,7 @@ from nomad_exporter.problems.kinds import Kind
 from tests.support.profiles import share
 from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, JOB_RULES, load_alerts
+from tools.rules import FILES, JOB_RULES, RULES, load_job_alerts
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -25,6 +25,8 @@ EXPORTER = 'job="nomad",instance="e1",nomad_cluster="prod"'
 REGION = f'{EXPORTER},nomad_region="eu"'
 JOB = f'{REGION},nomad_namespace="shop",nomad_job="web"'
 
+SCRAPED = 'nomad_exporter_build_info{job="nomad",instance="e1"}'
+REQUESTS = 'nomad_exporter_http_requests_total{job="nomad",instance="e1",code="200"}'
 JOBS_READ = f'nomad_cluster_jobs{{{REGION},condition="ok"}}'
 
 
@@ -57,6 +59,7 @@ JOBS_UNREAD = Phase((problem(f'{EXPORTER},nomad_region="unknown"', "jobs_unread"
 def course(*phases, has_stale_markers=True):
     """Return the series of a job that runs until ``START``, and then has these phases."""
     timed = [RUNNING.lasting(START), *phases]
+    timed = [phase._replace(series=(SCRAPED, *phase.series)) if phase.series else phase for phase in timed]
     series = {key: [] for phase in timed for key in phase.series}
     for phase in timed:
         absent = [("stale", 0), (None, phase.minutes - STEP)] if has_stale_markers else [(None, phase.minutes)]
@@ -70,7 +73,7 @@ def one(name, severity="warning"):
 
 
 def case(name, series, firing):
-    return RuleTest(name, series, firing, JOB_RULES, STEP)
+    return RuleTest(name, series, firing, (RULES, JOB_RULES), STEP)
 
 
 def always(firing, first=1, last=20):
@@ -107,14 +110,18 @@ ALERTS = {
 
 def on_time(kind, alert, severity):
     suspected = broken(kind.label, severity=severity, is_confirmed=False)
-    series = course(suspected.lasting(2), broken(kind.label, severity=severity).lasting(2), state("stopped"))
-    firing = {6.5: {}, 7.5: one(alert, severity), 13: one(alert, severity), 15: {}}
+    confirmed = broken(kind.label, severity=severity)
+    over = broken(kind.label, severity=severity, cause="ended")
+    series = course(suspected.lasting(2), confirmed.lasting(2), over.lasting(1.5), state("stopped"))
+    firing = {6.5: {}, 7: one(alert, severity), 10: one(alert, severity), 10.5: {}}
     return case(f"confirmed {kind.label} is one {severity} alert for a pair, and ends", as_pair(series), firing)
 
 
 DOWN, PERIODIC = one("JobDown"), one("PeriodicJobFailed")
 IS_DOWN = broken("job_down")
 MAY_BE_DOWN = broken("job_down", is_confirmed=False)
+WAS_DOWN = broken("job_down", cause="ended")
+NOT_STARTING = broken("job_starting")
 RUN_FAILED = broken("periodic_job_failed").lasting(2)
 FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
 STALLED = Phase((problem(REGION, "scheduling_stalled"),))
@@ -132,12 +139,12 @@ COURSES = [
     case(
         "unknown checks of other jobs do not keep an alert",
         course(CHECKS_FAIL, state("running", "ok", CHECKS_UNKNOWN)) | {UNKNOWN_CHECKS: [(0, LONG)]},
-        {6: DOWN, 12.5: {}},
+        {6.5: DOWN, 7: {}},
     ),
     case(
         "unknown checks do not keep the alert of a job whose checks were not failing",
         course(IS_DOWN.lasting(2), state("running", "ok", CHECKS_UNKNOWN, UNKNOWN_CHECKS)),
-        {6: DOWN, 12.5: {}},
+        {6.5: DOWN, 7: {}},
     ),
     case(
         "changes of the cause and of the texts are one alert",
@@ -149,7 +156,7 @@ COURSES = [
     ),
     case(
         "task that runs for a moment resolves nothing",
-        course(*[IS_DOWN.lasting(2), RUNNING.lasting(1)] * 5, IS_DOWN),
+        course(*[IS_DOWN.lasting(2), WAS_DOWN.lasting(1)] * 5, IS_DOWN),
         always(DOWN, 5),
     ),
     case(
@@ -160,30 +167,70 @@ COURSES = [
     case(
         "exporter that restarts without a leader resolves nothing",
         course(IS_DOWN.lasting(1), NO_EXPORTER.lasting(2), JOBS_UNREAD.lasting(20), RUNNING),
-        {**always(DOWN, 5, 32), 34: {}},
+        {**always(DOWN, 5, 27), 28: {}},
     ),
     case(
         "another exporter without jobs does not keep an alert",
         course(IS_DOWN.lasting(1), RUNNING) | of_second_exporter(course(JOBS_UNREAD)),
-        {5: DOWN, 12: {}},
+        {5: DOWN, 6: {}},
     ),
     case(
         "exporter that can no longer read does not keep a problem that another exporter sees repaired",
         course(IS_DOWN.lasting(1), STALLED_AND_DOWN_WHEN_LAST_READ)
         | of_second_exporter(course(IS_DOWN.lasting(2), RUNNING)),
-        {6: DOWN, 13: {}},
+        {6: DOWN, 7: {}},
     ),
     case(
         "lost permission resolves nothing",
-        course(IS_DOWN.lasting(1), Phase(())) | {f"nomad_cluster_jobs_monitored{{{REGION}}}": [(1, 6), (0, LONG)]},
+        course(IS_DOWN.lasting(1), Phase((SCRAPED,)))
+        | {f"nomad_cluster_jobs_monitored{{{REGION}}}": [(1, 6), (0, LONG)]},
         always(DOWN, 5),
     ),
-    case("purged job ends", course(IS_DOWN.lasting(2), PURGED), {11: DOWN, 12.5: {}}),
-    case("alert ends with its exporter", course(IS_DOWN.lasting(2), NO_EXPORTER), {11: DOWN, 12.5: {}}),
+    case("purged job ends", course(IS_DOWN.lasting(2), PURGED), {6.5: DOWN, 7: {}}),
+    case(
+        "outage of the exporter is one alert, and neither ends nor repeats another",
+        course(IS_DOWN.lasting(2), NO_EXPORTER.lasting(20), RUNNING.lasting(1), MAY_BE_DOWN),
+        always(DOWN, 5, 11) | always(DOWN | one("ExporterDown", "critical"), 12, 26) | always(DOWN, 27, 35),
+    ),
+    case(
+        "repair during an outage counts when a new exporter has settled",
+        course(IS_DOWN.lasting(2), NO_EXPORTER) | begun(of_second_exporter(course(RUNNING)), 15),
+        {15: DOWN, 16.5: DOWN, 17: {}},
+    ),
+    case(
+        "restart between two scrapes resolves nothing",
+        course(IS_DOWN.lasting(2), RUNNING.lasting(1.5), IS_DOWN) | {REQUESTS: [(50, 7), (1, LONG)]},
+        always(DOWN, 5),
+    ),
+    case(
+        "outage of one exporter of a pair does not keep an alert",
+        course(IS_DOWN.lasting(1), NO_EXPORTER) | of_second_exporter(course(IS_DOWN.lasting(2), RUNNING)),
+        {6.5: DOWN, 7: {}},
+    ),
+    case(
+        "outage just after a repair brings no alert back",
+        course(IS_DOWN.lasting(1), RUNNING.lasting(1), NO_EXPORTER.lasting(1), MAY_BE_DOWN),
+        always({}, 6),
+    ),
+    case(
+        "job that does not start keeps that alert when its task fails",
+        course(NOT_STARTING.lasting(2), IS_DOWN.lasting(5), RUNNING),
+        {6: one("JobNotStarting"), 11.5: DOWN | one("JobNotStarting"), 12: {}},
+    ),
+    case(
+        "job that is down gets no second alert if a restarted exporter sees it wait",
+        course(IS_DOWN.lasting(2), NO_EXPORTER.lasting(1), NOT_STARTING),
+        always(DOWN, 5),
+    ),
+    case(
+        "waiting work outlasts a restart of the exporter",
+        course(STALLED.lasting(2), NO_EXPORTER.lasting(3), JOBS_UNREAD.lasting(5), RUNNING),
+        {**always(one("SchedulingStalled"), 5, 14), 15: {}},
+    ),
     case(
         "muting a job ends its alert",
         course(IS_DOWN.lasting(2), state("unread", "unknown", f"nomad_job_muted{{{JOB}}}")),
-        {6: DOWN, 12.5: {}},
+        {6.5: DOWN, 7: {}},
     ),
     case(
         "failed deployment of a job that is down is an alert, too",
@@ -193,12 +240,12 @@ COURSES = [
     case(
         "failure of a periodic job outlasts garbage collection and a restart, until a run succeeds",
         course(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
-        {**always(PERIODIC, 6, 34), 35.5: {}},
+        {**always(PERIODIC, 6, 29), 30: {}},
     ),
     case(
         "restart does not bring back a failure that a success has ended",
         course(RUN_FAILED, state("succeeded").lasting(1), NO_EXPORTER.lasting(1), state("scheduled")),
-        {6: PERIODIC, **always({}, 17, 30)},
+        {6: PERIODIC, **always({}, 7, 30)},
     ),
     case(
         "exporter that sees no fault does not hide it",
@@ -210,6 +257,7 @@ COURSES = [
 
 HARMLESS = {
     "problem that is never confirmed": course(MAY_BE_DOWN),
+    "problem that has ended before its first scrape": course(WAS_DOWN),
     "stop after a failed deployment": course(state("stopped", "ok", FAILED_DEPLOYMENT)),
     # Prometheus writes no stale markers across its restart, so the last sample stays visible for five minutes.
     "one bad scrape before a restart of Prometheus": course(
@@ -282,7 +330,9 @@ def test_alert(complaints, name):
 def test_every_alert_has_a_case():
     fired = {alert for test in ALL for firing in test.firing.values() for alert in firing}
 
-    assert fired == {(alert["alert"], alert["labels"]["severity"]) for alert in load_alerts([JOB_RULES])}
+    assert fired - {("NomadExporterDown", "critical")} == {
+        (alert["alert"], alert["labels"]["severity"]) for alert in load_job_alerts()
+    }
 
 
 def test_rules_and_texts_use_only_metrics_of_the_exporter():
@@ -292,7 +342,9 @@ def test_rules_and_texts_use_only_metrics_of_the_exporter():
 
 
 def test_rules_and_texts_name_only_existing_states_conditions_and_kinds():
-    text = JOB_RULES.read_text()
+    text = "".join(
+        re.findall(r"nomad[_:](?:job_|cluster_jobs)[\w:]*\{.*?\}", RULES.read_text() + JOB_RULES.read_text())
+    )
 
     def named(pattern, text=text):
         return {name for found in re.findall(pattern, text) for name in re.findall(r"\w+", found)}
@@ -302,8 +354,8 @@ def test_rules_and_texts_name_only_existing_states_conditions_and_kinds():
     assert named(r'\bkind[=!~]+"(.*?)"', "".join(file.read_text() for file in FILES)) <= {kind.label for kind in Kind}
 
 
-@pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_alerts([JOB_RULES])}))
+@pytest.mark.parametrize("name", sorted({alert["alert"] for alert in load_job_alerts()}))
 def test_rules_of_an_alert_differ_only_in_their_severity(name):
-    rules = [yaml.safe_dump(alert, width=1000) for alert in load_alerts([JOB_RULES]) if alert["alert"] == name]
+    rules = [yaml.safe_dump(alert, width=1000) for alert in load_job_alerts() if alert["alert"] == name]
 
     assert len({rule.replace("critical", "warning") for rule in rules}) == 1

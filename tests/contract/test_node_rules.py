@@ -266,8 +266,7 @@ STORIES = [
         ),
         {
             **during(12, 24, {DISCONNECTED: 1}),
-            **during(25, 27, {DISCONNECTED: 1, DOWN: 1}),
-            **during(28, 34, {DOWN: 1}),
+            **during(25, 34, {DOWN: 1}),
         },
     ),
     RuleTest(
@@ -339,7 +338,7 @@ TEXTS = {
     ),
     "NomadDriverUnhealthy": (
         [Client("w", drivers={"docker": True}), *clients("c", 2, drivers=NO_DOCKER)],
-        "The task driver docker is unhealthy on 2 clients of prod/global. Among them: c0, c1.",
+        "The task driver docker is unhealthy on c0, c1 in prod/global.",
         "Repair what the driver depends on",
     ),
 }

@@ -12,7 +12,6 @@ from itertools import chain
 import pytest
 import yaml
 
-from nomad_exporter.base.durations import seconds
 from nomad_exporter.metrics.formats import Format
 from nomad_exporter.metrics.self_metrics import SelfMetrics
 from nomad_sim.alerts import RULE_FILES, production_rules
@@ -35,7 +34,7 @@ from tests.support.rule_tests import (
     problem,
 )
 from tools.catalogue import FAMILY_NAMES
-from tools.rules import FILES, RULES, link_runbooks, load_alerts, load_rules
+from tools.rules import FILES, RULES, link_runbooks, load_alerts, load_groups, load_job_alerts, load_rules
 
 FIRST, SECOND = "e1:9441", "e2:9441"
 
@@ -70,9 +69,10 @@ def twice(case: Case, series: Series) -> RuleTest:
     )
 
 
-def ends(case: Case, series: Series) -> RuleTest:
+def exporter_vanishes(case: Case, series: Series) -> RuleTest:
+    held = {} if case.is_about_exporter else case.firing
     vanished = ended(series, case.fires + 1)
-    return RuleTest("ends with its exporter", vanished, {case.fires + SETTLED: NOT_SCRAPED})
+    return RuleTest("outlasts its exporter", vanished, {case.fires + SETTLED: held | NOT_SCRAPED})
 
 
 def rollout(case: Case, series: Series) -> RuleTest:
@@ -106,7 +106,7 @@ def situations(case: Case) -> Iterator[RuleTest]:
         return
     applies = {
         twice: True,
-        ends: True,
+        exporter_vanishes: True,
         rollout: not case.is_about_exporter and case.alert != "NomadLeaderFlapping",
         agent_is_removed: "agent=" in str(case.changes),
         has_better_view: case.has_better_view,
@@ -214,6 +214,7 @@ def exporter_restart() -> Series:
     return changed(
         healthy(),
         ("nomad_agent_live.*agent=.s3", blip),
+        ("http_requests_total", [(9, 20), (1, 60)]),
         flat("nomad_agent_ready.*agent=.s3", 0),
         ("nomad_problem.*agent=.s3.*agent_silent", confirmed),
     )
@@ -245,7 +246,21 @@ C1_IS_ALONE_IN_A_REGION = {
 
 S1_RECURS = flat("nomad_problem.*recurring", 1)
 
+
+def outage(instance: str, minutes: float) -> Series:
+    """Return the series of a quorum that is lost for five minutes, and whose problem lasts for ``minutes``."""
+    region = f'job="nomad",instance="{instance}",nomad_cluster="prod",nomad_region="global"'
+    lost = {problem(region, "quorum_lost"): [(None, START), (1, minutes), ("stale", 0)]}
+    return changed(healthy(instance), ("failure_tolerance", [(-1, 5), (1, 60)])) | lost
+
+
 WHOLE = [
+    RuleTest("lost quorum ends with the series of its problem", outage(FIRST, 7), {11: QUORUM_LOST.firing, 12: {}}),
+    RuleTest(
+        "exporter that stays cut off does not keep a lost quorum",
+        outage(FIRST, 7) | outage(SECOND, 60),
+        {11: QUORUM_LOST.firing, 12: {}},
+    ),
     RuleTest("healthy cluster raises nothing", healthy(), {2: {}, 5: {}, 40: {}}),
     RuleTest("healthy cluster and a pair raise nothing", healthy() | healthy(SECOND), {2: {}, 5: {}, 40: {}}),
     RuleTest("one server needs no tolerance", SMALL, {40: {}}),
@@ -269,7 +284,7 @@ WHOLE = [
             ended(incident(NOT_LIVE), START + 2, "agent=.s3"),
             ("nomad_cluster_voters.*health=.healthy", [(2, 14), (3, 60)]),
         ),
-        {**dict.fromkeys(range(6, 20), NOT_LIVE.firing), 24: {}},
+        {**dict.fromkeys(range(6, 19), NOT_LIVE.firing), 20: {}},
     ),
     RuleTest(
         "start of Prometheus raises nothing",
@@ -444,14 +459,16 @@ def test_restart_of_prometheus_outlasts_no_wait() -> None:
     assert {alert: minutes for alert, minutes in HOLDS.items() if 2 < minutes < 10} == {}
 
 
-@pytest.mark.parametrize(
-    ("cause", "effect"), [("NomadQuorumLost", "NomadNoLeader"), ("NomadNoLeader", "NomadClientsNotReady")]
-)
-def test_critical_alert_outlasts_the_critical_alert_that_it_inhibits(cause, effect) -> None:
-    """The effect ends a little later than its cause, and would page somebody after the repair."""
-    critical = {alert["alert"]: alert for alert in load_alerts() if alert["labels"]["severity"] == CRITICAL}
+def test_causes_are_evaluated_together_with_their_effects() -> None:
+    """Alertmanager could otherwise send a group in the moment between the end of the cause and that of its effects."""
+    causes = {"NomadNodeDown", "NomadNodeDisconnected", "NomadDriverUnhealthy", "NomadSchedulingStalled"}
+    effects = {"NomadJobDown", "NomadJobNotStarting", "NomadJobDegraded", "NomadJobUnplaceable"}
 
-    assert seconds(critical[cause]["keep_firing_for"]) >= seconds(critical[effect]["keep_firing_for"]) + 120
+    groups = {
+        group["name"] for group in load_groups() for rule in group["rules"] if rule.get("alert") in causes | effects
+    }
+
+    assert len(groups) == 1
 
 
 def test_every_alert_is_marked_as_ours() -> None:
@@ -473,6 +490,7 @@ def test_runbooks_can_be_served_anywhere(address, file) -> None:
 
 
 def test_every_alert_has_a_case() -> None:
+    about_jobs = load_job_alerts()
     about_exporters = {
         ("NomadClientsNotPolled", WARNING),
         ("NomadExporterDown", CRITICAL),
@@ -482,7 +500,7 @@ def test_every_alert_has_a_case() -> None:
     }
 
     assert {(case.alert, case.severity) for case in CASES} | about_exporters == {
-        (alert["alert"], alert["labels"]["severity"]) for alert in load_alerts([RULES])
+        (alert["alert"], alert["labels"]["severity"]) for alert in load_alerts([RULES]) if alert not in about_jobs
     }
 
 
@@ -490,7 +508,7 @@ def test_rules_use_only_metrics_of_the_exporter() -> None:
     own = set(re.findall(r"^# TYPE (\w+)", SelfMetrics().page(Format.TEXT).decode(), re.MULTILINE))
     used = {name for rule in load_rules([RULES]) for name in re.findall(r"\bnomad_\w+", rule["expr"])}
 
-    assert used - {"nomad_cluster", "nomad_fault", "nomad_region"} <= FAMILY_NAMES | own
+    assert used - {"nomad_cluster", "nomad_fault", "nomad_region", "nomad_namespace", "nomad_job"} <= FAMILY_NAMES | own
 
 
 def test_every_alert_has_its_texts() -> None:

@@ -199,6 +199,8 @@ def situations(name, series, fires, firing):
 
 
 NOT_SCRAPED = changed(ended(CALM, START, "^nomad_client"), ("^up.*c1", steps(0)))
+NEVER_SCRAPED = changed(EXPORTER | only(TELEMETRY, "^up"), ("^up", steps(0)), start=0)
+NO_LONGER_SCRAPED = changed(ended(CALM, START, "^nomad_(nomad|client)"), ("^up", steps(0)))
 C1_IS_DOWN = changed(NOT_SCRAPED, ("nomad_agent_up", steps(0))) | {
     'nomad_exporter_poll_failing{job="nomad",instance="e1",nomad_cluster="prod",agent="c1",source="self"}': [
         (None, START),
@@ -292,6 +294,10 @@ COURSES = [
     case("second failure is no recovery", web(running=steps(1), failed=steps(2, 4, every=15)), {40: FAILING}),
     case("loss is no recovery", web(failed=steps(2), running=steps(1, 0), lost=steps(1, 2)), {30: FAILING}),
     case("running agent is not scraped", NOT_SCRAPED, {14: {}, 15: MISSING}),
+    case("telemetry was never on", NEVER_SCRAPED, always({})),
+    case("telemetry is on only in another region", NEVER_SCRAPED | in_west(CALM), always({})),
+    case("telemetry is on only on the servers", NEVER_SCRAPED | without(CALM, '"c1"'), {12: MISSING}),
+    case("telemetry of all agents breaks", NO_LONGER_SCRAPED, {14: {}, 15: MISSING, 110: MISSING}),
     case("two clusters are two alerts", TOO_BIG | renamed(TOO_BIG, "prod", "dev"), {20: dict.fromkeys(QUEUED, 2)}),
     case("no leader resolves nothing", with_new_leader(TOO_BIG | CRASHED, 21, 10), always(QUEUED | FAILING, 20)),
     case("job that Nomad gave up stays", ended(CRASHED, 10, "eval_waiting"), {110: FAILING}),
@@ -302,7 +308,7 @@ COURSES = [
         | counter(steps(*range(2, 80, 3)), allocation="other")
         | confirmed_problem("crashes", until=25)
         | confirmed_problem("web", until=25),
-        {24: FAILING | RESTARTING, 25: FAILING, **always({}, 29)},
+        {24: FAILING | RESTARTING, **always({}, 25)},
     ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),

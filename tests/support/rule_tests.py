@@ -12,10 +12,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import yaml
-
 from tests.support.real_tools import require_tool
-from tools.rules import RULES
+from tools.rules import RULES, load_groups
 
 STEP = 1.0
 """Minutes between scrapes, and between evaluations: the longest interval that the rules allow."""
@@ -32,6 +30,9 @@ Segment = tuple[float | str | None, float]
 Series = dict[str, Sequence[Segment]]
 """The values of each series over time."""
 
+Files = Path | Sequence[Path]
+"""One rule file, or several."""
+
 Firing = dict[tuple[str, str], int]
 """The number of firing alerts by name and severity."""
 
@@ -43,7 +44,7 @@ class RuleTest:
     name: str
     series: Series
     firing: Mapping[float, Firing]
-    rules: Path = RULES
+    rules: Files = RULES
     """The same for all tests of a run."""
     step: float = STEP
     """Minutes between scrapes, and between evaluations. The same for all tests of a run."""
@@ -84,17 +85,23 @@ def _run(tests: Sequence[RuleTest], folder: Path) -> Mapping[str, Sequence[str]]
 
 
 def _run_promtool(
-    test: Mapping[str, object], folder: Path, rules: Path, evaluation_seconds: int | None = None
+    test: Mapping[str, object], folder: Path, rules: Files, evaluation_seconds: int | None = None
 ) -> tuple[bool, str]:
     """Run one test, and return whether it passed, and the output."""
     interval = f"{evaluation_seconds}s" if evaluation_seconds else test["interval"]
     file = folder / "rules_test.yml"
+    files = [rules] if isinstance(rules, Path) else rules
     # Otherwise promtool evaluates the groups in any order, and an alert that reads another group may be a step late.
-    order = [group["name"] for group in yaml.safe_load(rules.read_text())["groups"]]
+    order = [group["name"] for group in load_groups(files)]
     # YAML includes JSON.
     file.write_text(
         json.dumps(
-            {"rule_files": [str(rules)], "evaluation_interval": interval, "group_eval_order": order, "tests": [test]}
+            {
+                "rule_files": [*map(str, files)],
+                "evaluation_interval": interval,
+                "group_eval_order": order,
+                "tests": [test],
+            }
         )
     )
     done = promtool_test_rules(file)
@@ -161,6 +168,7 @@ def _exporter(own: str) -> Mapping[str, float | str]:
     return {
         f"up{{{own}}}": 1,
         f'nomad_exporter_build_info{{{own},version="1"}}': 1,
+        f'nomad_exporter_http_requests_total{{{own},code="200"}}': 9,
         f"nomad_exporter_config_last_reload_successful{{{own}}}": 1,
     }
 
@@ -302,14 +310,14 @@ def _part(segments: Sequence[Segment], begin: float, end: float) -> list[Segment
     return result
 
 
-def alert_texts(series: Series, alert: str, minute: float, folder: Path, rules: Path = RULES) -> Mapping[str, str]:
+def alert_texts(series: Series, alert: str, minute: float, folder: Path, rules: Files = RULES) -> Mapping[str, str]:
     """Return the annotations of the first alert with this name that is firing at a minute."""
     _, annotations = firing_alerts(series, [alert], minute, folder, rules)[0]
     return annotations
 
 
 def firing_alerts(
-    series: Series, names: Iterable[str], minute: float, folder: Path, rules: Path = RULES
+    series: Series, names: Iterable[str], minute: float, folder: Path, rules: Files = RULES
 ) -> list[tuple[Mapping[str, str], Mapping[str, str]]]:
     """Return the labels and the annotations of the alerts with these names that are firing at a minute."""
     test = {

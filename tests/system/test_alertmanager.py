@@ -15,7 +15,7 @@ import yaml
 from tests.support.alertmanager import CONFIG, TEMPLATE, Alertmanager, Labels, receiver_of, running_alertmanager
 from tests.support.real_tools import require_tool
 from tests.support.waiting import eventually, eventually_equal
-from tools.rules import JOB_RULES, load_alerts
+from tools.rules import load_alerts, load_job_alerts
 
 DOCS = CONFIG.parents[1] / "docs"
 GUIDE = (DOCS / "alerts.md").read_text()
@@ -127,7 +127,7 @@ INHIBITED = {
     "disconnected client, some clients": (DISCONNECTED, SOME_CLIENTS),
     "dead client, disconnected before": (NODE_DOWN, DISCONNECTED),
     "out of memory, restarts": (OUT_OF_MEMORY, RESTARTING),
-    "job down, not starting": (JOB_DOWN, of_job("NomadJobNotStarting")),
+    "job not starting, then down": (of_job("NomadJobNotStarting"), JOB_DOWN),
     "job down, degraded": (CRITICAL_JOB_DOWN, of_job("NomadJobDegraded", "critical")),
     "job not starting, stuck deployment": (of_job("NomadJobNotStarting"), of_job("NomadDeploymentStuck")),
     "degraded job, failed deployment": (of_job("NomadJobDegraded"), of_job("NomadDeploymentFailed")),
@@ -150,7 +150,6 @@ KEPT = {
     "most clients, dead server": (MOST_CLIENTS, DEAD_SERVER),
     "dead client, another disconnected": (NODE_DOWN, {**DISCONNECTED, "agent": "c2"}),
     "out of memory, restarts of another task": (OUT_OF_MEMORY, {**RESTARTING, "task": "proxy"}),
-    "job down, out of memory": (JOB_DOWN, OUT_OF_MEMORY),
     "certificate of another agent": (
         alert("NomadCertificateExpiring", "critical", agent="s1"),
         alert("NomadCertificateExpiring", agent="s2"),
@@ -168,7 +167,7 @@ KEPT = {
 
 ABOUT_A_JOB = [
     (rule["alert"], rule["labels"]["severity"])
-    for rule in load_alerts([JOB_RULES])
+    for rule in load_job_alerts()
     if rule["alert"] not in ("NomadJobsUnread", "NomadJobsIncomplete", "NomadSchedulingStalled")
 ]
 """The name and the severity of each alert about the state of one job."""
@@ -218,6 +217,7 @@ GUESSES = (
     "NomadAllocationsFailing",
     "NomadAllocationsUnknown",
     "NomadTaskRestarting",
+    "NomadTaskOutOfMemory",
 )
 
 FAULTS_OF_A_JOB = [(name, severity) for name, severity in ABOUT_A_JOB if name != "NomadDeploymentAwaitsPromotion"]
@@ -277,7 +277,7 @@ NOTIFICATIONS = {
         [MOST_CLIENTS, NODE_DOWN, of_job("NomadJobDown", "critical", nomad_fault="clients")],
         [("pager", 2), ("tickets", 1)],
     ),
-    "job and its telemetry": ([JOB_DOWN, OUT_OF_MEMORY], [("tickets", 2)]),
+    "job and its telemetry": ([JOB_DOWN, OUT_OF_MEMORY], [("tickets", 1)]),
     "full cluster, seen only in the telemetry": (
         [from_telemetry("NomadAllocationsQueued", nomad_job=job) for job in "abc"],
         [("tickets", 3)],
@@ -311,14 +311,14 @@ def test_fault_is_one_notification_for_each_receiver(
     eventually_equal(notifications, expected)
 
 
-@pytest.mark.parametrize(("matcher", "wait"), [('nomad_job!=""', "10s"), ('nomad_fault=~"servers|clients', "20s")])
-def test_first_and_later_alerts_of_a_group_wait_only_as_long_as_the_budget_allows(matcher: str, wait: str) -> None:
+@pytest.mark.parametrize(("matcher", "wait"), [('nomad_job!=""', "5s"), ('nomad_fault=~"servers|clients', "20s")])
+def test_first_warning_is_early_and_later_messages_outwait_the_resends_of_prometheus(matcher: str, wait: str) -> None:
     [ours] = yaml.safe_load(CONFIG.read_text())["route"]["routes"]
     [route] = [route for route in ours["routes"] if route.get("matchers", [""])[0].startswith(matcher)]
 
     for receiver in route["routes"]:
         inherited = ours | route | receiver
-        assert (inherited["group_wait"], inherited["group_interval"]) == (wait, wait)
+        assert (inherited["group_wait"], inherited["group_interval"]) == (wait, "90s")
 
 
 def test_routes_and_inhibit_rules_match_only_our_alerts() -> None:
@@ -348,7 +348,7 @@ def test_documented_silence_covers_one_job_and_nothing_else(alertmanager: Alertm
     arguments = shlex.split(command.replace("\\\n", ""))
     payments = {**scope, "nomad_cluster": "production", "nomad_job": "payments"}
     down = of_job("NomadJobDown", "critical", **payments)
-    about_the_job = [down, OUT_OF_MEMORY | payments]
+    about_the_job = [down, OUT_OF_MEMORY | payments | {"nomad_region": "us"}]
     about_others = [
         down | {"nomad_job": "payments-v2"},
         down | {"nomad_namespace": "default"},

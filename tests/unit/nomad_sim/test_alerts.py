@@ -28,14 +28,18 @@ def test_only_durations_are_divided() -> None:
 def test_rules_about_agents_do_not_wait_for_the_exporter() -> None:
     faster = speed_up(production_rules(), 20)
 
-    assert 'confirmed="true"' not in faster
-    assert faster.count("} < time() - 9\n") == production_rules().count('confirmed="true"')
+    assert 'confirmed="true", kind' not in faster
+    assert faster.count("} < time() - 9\n") == production_rules().count('confirmed="true", kind') == 3
+
+
+def test_no_rule_waits_for_an_ended_problem() -> None:
+    assert speed_up("a or nomad_problem_start_timestamp_seconds", 20).endswith('_seconds{cause!="ended", }')
 
 
 def test_every_duration_of_the_rules_is_divided() -> None:
     faster = speed_up("".join(map(production_rules, RULE_FILES)), 10)
 
-    assert re.findall(r"\[\w+\]|for: \w+$", faster, re.MULTILINE) == re.findall(
+    assert re.findall(r"(?<!%)\[\w+\]|for: \w+$", faster, re.MULTILINE) == re.findall(
         r"\[\d+ms\]|for: \d+ms$", faster, re.MULTILINE
     )
     assert re.findall(r"(?:offset|interval:) \d+[smhd]\b", re.sub("#.*", "", faster)) == []
