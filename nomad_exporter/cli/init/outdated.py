@@ -12,7 +12,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-import yaml
+from nomad_exporter.cli.init.yaml_edit import parse_yaml
+from nomad_exporter.cli.init.yaml_text import parse_edited_yaml
 
 Section = Mapping[str, Any]
 
@@ -47,9 +48,9 @@ def check_policy(file: Path) -> Iterator[str]:
 
 def check_alertmanager(file: Path, shipped_text: str) -> list[str]:
     """Return a warning for each part of ``file`` that notifies differently from a new installation."""
-    shipped = yaml.safe_load(shipped_text)
+    shipped = parse_yaml(shipped_text)
     try:
-        kept = _mapping(yaml.safe_load(file.read_bytes()))
+        kept = _mapping(parse_edited_yaml(file.read_bytes()))
         differences = [
             *_compare_routes(kept, shipped),
             *_compare_inhibit_rules(kept, shipped),
@@ -58,7 +59,7 @@ def check_alertmanager(file: Path, shipped_text: str) -> list[str]:
         ]
     except OSError as error:
         return [f"{file} could not be compared with this release ({error.strerror})."]
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except (ValueError, RecursionError):
         return [f"{file} could not be compared with this release. Check the file with amtool check-config."]
     if not differences:
         return []

@@ -40,3 +40,12 @@ def format_yaml(value: object, comment: str = "") -> str:
     if not comment:
         return text
     return f"{indent(comment, '# ')}\n{text}"
+
+
+def parse_edited_yaml(content: bytes) -> object:
+    """Return the value of a file that a user may have edited. Raises ValueError if the file is not valid YAML."""
+    try:
+        return yaml.safe_load(content)
+    except yaml.YAMLError:
+        # PyYAML's message quotes the line, which may hold a secret.
+        raise ValueError("must be valid YAML") from None
