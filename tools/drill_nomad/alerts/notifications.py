@@ -87,7 +87,8 @@ def parse_slack_message(body: Mapping[str, Any], at: float) -> Notification:
     for line in message["footer"].splitlines():
         labels = json.loads(line)
         summary = " ".join(labels.pop("summary").split())
-        is_firing = labels.pop("status") == "firing"
+        # The template shows an alert as ended as soon as its summary says so.
+        is_firing = labels.pop("status") == "firing" and not summary.startswith("Ended: ")
         alerts.append(Alert(labels, summary, is_firing))
     return Notification(at, body["channel"], message["title"], message["text"], alerts)
 

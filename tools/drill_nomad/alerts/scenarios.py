@@ -85,7 +85,8 @@ def _told_about_many(name: str, count: int, cause: str, within: float = 180.0) -
 
 
 def _until_all_run(stage: Stage) -> None:
-    stage.wait_until("all jobs run", lambda: all(stage.state_of(job) == "running" for job in stage.subjects))
+    jobs = stage.subjects.difference(stage.clients)
+    stage.wait_until("all jobs run", lambda: all(stage.state_of(name) == "running" for name in jobs))
 
 
 _EXITS = "code 1"
