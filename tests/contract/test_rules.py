@@ -484,9 +484,11 @@ def test_demo_reads_every_rule_file() -> None:
 def test_runbooks_can_be_served_anywhere(address, file) -> None:
     once = link_runbooks(file.read_text(), "https://first.example.org")
     groups = yaml.safe_load(link_runbooks(once, address))["groups"]
-    links = [rule["annotations"]["runbook_url"] for group in groups for rule in group["rules"] if "alert" in rule]
+    texts = [rule["annotations"] for group in groups for rule in group["rules"] if "alert" in rule]
+    links = [each["runbook_url"] for each in texts]
 
     assert links == [f"{address}#{alert['alert'].lower()}" for alert in load_alerts([file])]
+    assert all(each["exporter_url"].endswith('label "instance" }}{{ end }}') for each in texts)
 
 
 def test_every_alert_has_a_case() -> None:

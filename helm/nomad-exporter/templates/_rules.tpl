@@ -39,6 +39,9 @@ nomad_exporter/cli/init/rules.py makes the same changes for `nomad-exporter init
           {{- $_ := set $rule.labels "severity" . }}
         {{- end }}
         {{- with $change.runbooks }}
+          {{- /* The notification still links to the exporter's pages. */}}
+          {{- $exporter := trimSuffix (print "/runbooks#" $rule.alert) $rule.annotations.runbook_url }}
+          {{- $_ := set $rule.annotations "exporter_url" (get $rule.annotations "exporter_url" | default $exporter) }}
           {{- /* Sites that publish Markdown write the anchors of headings in lower case. */}}
           {{- $link := printf "%s#%s" . (lower $rule.alert) }}
           {{- $_ := set $rule.annotations "runbook_url" $link }}

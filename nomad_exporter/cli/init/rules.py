@@ -103,6 +103,16 @@ def _change_alert(rule: Rule, changes: RuleChanges) -> Rule | Removed:
         changed["for"] = change.wait
     runbooks = change.runbooks or changes.runbooks
     if runbooks:
-        # Sites that publish Markdown write the anchors of headings in lower case.
-        changed["annotations"] = {**rule["annotations"], "runbook_url": f"{runbooks}#{alert.lower()}"}
+        changed["annotations"] = _with_runbooks(rule["annotations"], runbooks, alert)
     return changed
+
+
+def _with_runbooks(annotations: Mapping[str, str], runbooks: str, alert: str) -> Mapping[str, str]:
+    """Return annotations that link to other runbooks. They keep the exporter's address for the link to its pages."""
+    exporter = annotations["runbook_url"].removesuffix(f"/runbooks#{alert}")
+    return {
+        **annotations,
+        # Sites that publish Markdown write the anchors of headings in lower case.
+        "runbook_url": f"{runbooks}#{alert.lower()}",
+        "exporter_url": annotations.get("exporter_url", exporter),
+    }
