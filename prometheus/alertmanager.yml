@@ -75,6 +75,7 @@ route:
 #        fallback: '{{ template "nomad_exporter.title" . }}'
 #        text: '{{ template "nomad_exporter.text" . }}'
 #        mrkdwn_in: [pretext]
+#        title_link: '' # Slack would otherwise link the title to Alertmanager.
 #        send_resolved: true
 receivers:
   - name: pager # for critical alerts

@@ -452,7 +452,7 @@ groups:
             {{ if and (eq $labels.nomad_fault "servers") (ne (. | first | label "cause") "ended") }}Server {{ end }}{{ . | first | label "summary" }}
             {{- else -}}
             Agent {{ or $labels.member $labels.agent }} of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} does
-            not respond to any exporter.{{ if eq $labels.nomad_fault "servers" }} Stop no other server.{{ end }}
+            not respond to any exporter{{ if eq $labels.nomad_fault "servers" }}: no other server may stop{{ end }}.
             {{- end }}
           description: >-
             The agent, its machine or the network to it may be down. First look: `systemctl status nomad` on its machine.
@@ -592,8 +592,8 @@ groups:
           nomad_fault: servers
         annotations:
           summary: >-
-            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has just enough healthy voters for its quorum.
-            No further server may stop.
+            Cluster {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} has just enough healthy voters for its quorum:
+            no further server may stop.
           description: >-
             {{ with printf "topk(5, nomad:agent_not_live:timestamp{role=~\"server.*\", job=%q, nomad_cluster=%q, nomad_region=%q})" $labels.job $labels.nomad_cluster $labels.nomad_region | query }}Not
             responding:{{ range $i, $each := sortByLabel "agent" . }}{{ if $i }},{{ end }}
@@ -1392,7 +1392,7 @@ groups:
           summary: >-
             Prometheus scrapes no exporter of the scrape job {{ $labels.job }}, so the state of Nomad is unknown.
           description: >-
-            Until an exporter is back, no other alert of this scrape job can fire.
+            Until an exporter is back, no other alert of this scrape job can begin or end.
             First look: `systemctl status nomad-exporter` on the exporter's machine.
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadExporterDown'
 

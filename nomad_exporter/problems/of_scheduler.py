@@ -72,7 +72,10 @@ def last_backlog(entry: RegionJobs) -> Backlog | None:
 def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
     reason = _BY_PAUSE[backlog.is_paused]
     names = [truncate(str(key), MAX_NAME_LENGTH) for key in sorted(backlog.jobs)]
-    details = f"Nomad places and replaces no allocations of {format_list(names)}. {reason.finding}".rstrip()
+    effect = f"Nomad places and replaces no allocations of {format_list(names)}."
+    message = f"{effect} {reason.finding}".rstrip()
+    # The first sentence of the details ends up in the title of a notification.
+    details = f"{reason.finding.lower()} {effect}" if backlog.is_paused else message
     lower_bound = "at least " if backlog.evaluations >= EVALUATIONS_LIMIT else ""
     command = nomad_command(reason.subcommand, region=region.name, options=reason.options)
     return Problem(
@@ -80,7 +83,7 @@ def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
         region=region,
         since=Since(backlog.since),
         # The number grows all the time, and each change of the details would be a new series.
-        message=f"{details} Waiting evaluations: {lower_bound}{backlog.evaluations}.",
+        message=f"{message} Waiting evaluations: {lower_bound}{backlog.evaluations}.",
         details=details,
         remedy=Remedy(reason.advice, command, is_action=reason.is_action),
         is_confirmed=read_at - backlog.since >= STALL_SECONDS,

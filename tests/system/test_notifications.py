@@ -105,12 +105,23 @@ def annotated(firing: Alert, **annotations: str) -> Alert:
     return {**firing, "annotations": firing["annotations"] | annotations}
 
 
+def test_new_fault_is_not_called_partly_over_beside_an_earlier_fault(alertmanager: Alertmanager, slack: Slack) -> None:
+    earlier = {**job_down("a", "clients", age=9), "endsAt": minutes_ago(5)}
+    alertmanager.post([dead_client("c1", age=1)])
+    slack.wait_for("[WARNING] Client c1 is down")
+
+    alertmanager.post([earlier])
+
+    eventually_equal(lambda: [message["title"] for message in slack.messages], ["[WARNING] Client c1 is down"] * 2)
+
+
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
     message = slack.wait_for("[WARNING] Client c1 is down (and 3 more)")
 
     assert message["fallback"] == message["title"]
+    assert not message.get("title_link")
     assert message["text"].splitlines() == [
         "NomadNodeDown: Client c1 is down.",
         "Status: http://e/?region=eu&cluster=prod&agent=c1",
