@@ -47,28 +47,28 @@ class Course(NamedTuple):
 
 
 COURSES = {
-    "quorum-lost": Course(10, 7, ("NomadAgentNotLive",)),
-    "leader-killed": Course(23, 6),
-    "follower-cut-off": Course(17, 6, ("NomadServerFailed",)),
+    "quorum-lost": Course(10, 4, ("NomadAgentNotLive",)),
+    "leader-killed": Course(23, 4),
+    "follower-cut-off": Course(17, 4, ("NomadServerFailed",)),
     "client-cut-off": Course(4, 4, ("NomadAllocationsLost",)),
-    "service-down": Course(3, 7),
-    "checks-fail": Course(3, 7),
-    "client-disconnected": Course(4, 5, ("NomadAllocationsLost",)),
-    "client-unreachable": Course(13, 6),
-    "driver-unhealthy": Course(5, 5),
+    "service-down": Course(3, 4),
+    "checks-fail": Course(3, 4),
+    "client-disconnected": Course(4, 4, ("NomadAllocationsLost",)),
+    "client-unreachable": Course(13, 4),
+    "driver-unhealthy": Course(5, 4),
     "token-revoked": Course(12, 2),
-    "region-lost": Course(7, 9, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
+    "region-lost": Course(7, 4, ("NomadNoLeader", "NomadAgentNotLive", "NomadClientsNotReady")),
     "gossip-encryption-off": Course(3, 2, ("NomadLeaderContactLost",)),
     "unstable-network": Course(9, 40),
     "server-overloaded": Course(17, 5),
-    "disk-full": Course(3, 6),
+    "disk-full": Course(3, 4),
     "acl-off": Course(4, 2),
     "second-cluster": Course(7, 7),
-    "deployment-fails": Course(3, 7),
-    "job-does-not-fit": Course(17, 7),
-    "task-crashes": Course(12, 7, ("NomadDeploymentFailed",)),
-    "task-out-of-memory": Course(5, 70),
-    "scheduler-paused": Course(2, 7),
+    "deployment-fails": Course(3, 4),
+    "job-does-not-fit": Course(17, 4),
+    "task-crashes": Course(12, 4, ("NomadDeploymentFailed",)),
+    "task-out-of-memory": Course(5, 4),
+    "scheduler-paused": Course(2, 4),
     "telemetry-filtered": Course(20, 2),
 }
 
@@ -261,7 +261,7 @@ def test_rolling_restart_raises_nothing(tmp_path):
 def test_alert_about_failing_checks_outlasts_a_restart_of_the_exporter(tmp_path):
     incident = INCIDENTS["checks-fail"]
     fire_within = COURSES[incident.name].fire_within
-    last_minute = fire_within + 8  # Longer than an alert keeps firing without its series.
+    last_minute = fire_within + 8  # Longer than an alert is held for a new exporter.
 
     timeline = play_for_alerts(incident, [last_minute], RULES, tmp_path, restart_minute=fire_within + 1)
 

@@ -202,15 +202,23 @@ def restarted(name: str, *phases: tuple[float, Samples]) -> RuleTest:
     return RuleTest(name, over_time(confirmed, (2, {}), *phases, confirmed), during(1, 28, {DOWN: 1}))
 
 
+def ended_problem(agent: str, kind: str) -> Samples:
+    labels = f'job="nomad",instance="{EXPORTER.instance}",nomad_cluster="prod",nomad_region="global",agent="{agent}"'
+    return {problem(labels, kind, cause="ended"): 1}
+
+
+REPAIRED = EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))
+
 STORIES = [
     lost_until_replaced(),
     RuleTest(
         "warning about several clients ends before the warnings that inhibit it",
         over_time(
             (15, EXPORTER.sees(*WORKING, LOST, Client("c2", "disconnected"))),
-            (10, EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))),
+            (2, REPAIRED | ended_problem("c1", "node_lost") | ended_problem("c2", "node_disconnected")),
+            (8, REPAIRED),
         ),
-        {14: {SOME_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, 17: {DOWN: 1, DISCONNECTED: 1}, 18: {}},
+        {14: {SOME_CLIENTS: 1, DOWN: 1, DISCONNECTED: 1}, **during(15, 16, {DOWN: 1, DISCONNECTED: 1}), 17: {}},
     ),
     always_somebody_else("clients that die one after the other are not unreachable", is_behind_nat=True),
     RuleTest(

@@ -1,4 +1,4 @@
-"""Faults that keep coming back, and normal work that repeats: the real exporter and rules, in simulated time."""
+"""Faults that come back or end in steps, and normal work that repeats: exporter and rules in simulated time."""
 
 import logging
 
@@ -143,3 +143,53 @@ def test_three_restarts_to_try_a_setting_notify_nobody(play, agent):
     play.run(240)
 
     assert (play.minutes_by_alert(), set(play.statuses)) == ({}, {200})
+
+
+def clients_die(play):
+    for client in ("c1", "c2"):
+        play.cluster.kill(client)
+    play.run(240)
+    play.cluster.start("c1")
+    play.run(40)
+    play.cluster.start("c2")
+
+
+def servers_die(play):
+    for server in ("s2.global", "s3.global"):
+        play.cluster.kill(server)
+    play.run(300)
+    play.cluster.start("s2.global")
+    play.run(40)
+    play.cluster.start("s3.global")
+
+
+def confirmed(play, fault):
+    samples = play.exporter.metrics().samples.get("nomad_problem_start_timestamp_seconds", ())
+    series = [labels for labels, _ in samples if (labels["confirmed"], labels["nomad_fault"]) == ("true", fault)]
+    return {labels["kind"] for labels in series}
+
+
+@pytest.mark.parametrize(
+    ("incident", "fault", "kinds", "alerts"),
+    [
+        (clients_die, "clients", {"node_lost", "job_down"}, {"NomadNodeDown", "NomadClientsNotReady", "NomadJobDown"}),
+        (
+            servers_die,
+            "servers",
+            {"agent_silent", "quorum_lost"},
+            {"NomadAgentNotLive", "NomadQuorumLost", "NomadNoLeader"},
+        ),
+    ],
+)
+def test_cause_and_effects_end_in_the_same_scrape_and_so_do_their_alerts(play, incident, fault, kinds, alerts):
+    incident(play)
+    scrapes = []
+    for _ in range(0, 240, STEP):
+        play.run(STEP)
+        scrapes.append(frozenset(confirmed(play, fault) & kinds))
+
+    assert list(dict.fromkeys(scrapes)) == [kinds, set()]
+    minutes = play.minutes_by_alert()
+    [last_minute] = {minutes[name][-1] for name in alerts}
+    assert last_minute == max(map(max, minutes.values())) < len(play.statuses) * STEP // 60
+    assert all(minutes[name] == list(range(minutes[name][0], last_minute + 1)) for name in alerts)

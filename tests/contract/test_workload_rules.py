@@ -6,7 +6,17 @@ import shlex
 import pytest
 
 from tests.support.profiles import share
-from tests.support.rule_tests import START, RuleTest, alert_texts, begun, changed, ended, firing_alerts, interrupted
+from tests.support.rule_tests import (
+    START,
+    RuleTest,
+    alert_texts,
+    begun,
+    changed,
+    ended,
+    firing_alerts,
+    interrupted,
+    problem,
+)
 from tests.support.telemetry import METRIC, NOT_RECORDED, recorded_labels, scraped
 from tools.rules import WORKLOAD_RULES, load_alerts
 
@@ -131,8 +141,11 @@ def listed(job):
 
 def confirmed_problem(job, until):
     labels = f'nomad_cluster="prod",nomad_region="global",nomad_namespace="default",nomad_job="{job}"'
-    is_read = {'nomad_cluster_jobs{nomad_cluster="prod",nomad_region="global"}': [(1, LONG)]}
-    return is_read | {f"nomad:job_problem:confirmed{{{labels}}}": [(1, until), *GONE]}
+    over = problem(labels, "job_down", cause="ended")
+    return {
+        f"nomad:job_problem:confirmed{{{labels}}}": [(1, until + 2), *GONE],
+        over: [(None, until), (1, 2), *GONE],
+    }
 
 
 def case(name, series, firing):
@@ -309,6 +322,11 @@ COURSES = [
         | confirmed_problem("crashes", until=25)
         | confirmed_problem("web", until=25),
         {24: FAILING | RESTARTING, **always({}, 25)},
+    ),
+    case(
+        "kills end with the problem of their job, and a later kill counts again",
+        CALM | counter([(1, 1), *GONE, (None, 18), *ONCE], "oom_killed") | confirmed_problem("web", until=10),
+        {9: KILLED, **always({}, 10, 24), **always(KILLED, 25)},
     ),
     case("purged jobs end", ended(TOO_BIG | CRASHED, 25, "too-big|crashes"), {24: QUEUED | FAILING, 31: {}}),
     case("removed cluster ends", ended(TOO_BIG | CRASHED, 25), {24: QUEUED | FAILING, 95: {}}),
