@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from nomad_exporter.base import durations
+from nomad_exporter.problems.all_clear import SETTLE
 from tools.docs.markdown import format_table
 from tools.rules import Rule, load_alerts
 
@@ -18,6 +19,9 @@ OFFSETS = {
 WINDOWS = {"NomadQuorumLost": "45s to 90s", "NomadAllPollsFailing": "20s", "NomadClientsNotPolled": "135s"}
 """The delays of the alerts that wait only inside their expression."""
 
+_OUTAGES = ("NomadQuorumLost", "NomadNoLeader", "NomadLeaderHangs")
+"""The alerts that need no confirmation, but last as long as the series of their problem."""
+
 _CONFIRMATION = "its confirmation"
 
 
@@ -30,7 +34,15 @@ def alerts() -> str:
 
 def _row(alert: Rule) -> tuple[str, ...]:
     name, severity = alert["alert"], alert["labels"]["severity"]
-    return f"[`{name}`](#{name.lower()})", severity, _fires_after(alert), _wait(alert.get("keep_firing_for", "0s"))
+    return f"[`{name}`](#{name.lower()})", severity, _fires_after(alert), _resolves_after(alert)
+
+
+def _resolves_after(alert: Rule) -> str:
+    if alert["alert"] in _OUTAGES or _fires_after(alert) == _CONFIRMATION:
+        return durations.text(SETTLE)
+    if alert["alert"] == "NomadAllocationsFailing":
+        return "up to 4m"
+    return _wait(alert.get("keep_firing_for", "0s"))
 
 
 def _fires_after(alert: Rule) -> str:
