@@ -913,8 +913,8 @@ groups:
         expr: |
           group by (job, nomad_cluster, nomad_region, agent, kind, driver) (
             (
-              nomad_problem_start_timestamp_seconds{confirmed="true", kind="driver_unhealthy"}
-              or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected"}
+              nomad_problem_start_timestamp_seconds{confirmed="true", kind="driver_unhealthy", cause!="ended"}
+              or nomad_problem_start_timestamp_seconds{confirmed="true", kind=~"node_lost|node_disconnected", cause!="ended"}
                 unless on (job, nomad_cluster, nomad_region, agent) last_over_time(nomad:node_ephemeral:info[5m])
               or nomad_problem_start_timestamp_seconds and on (job, nomad_cluster, nomad_region, agent, kind, driver) nomad:node_problem:confirmed
             )
@@ -1207,6 +1207,7 @@ groups:
             nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="critical"}
             or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="critical"}
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_problem_start_timestamp_seconds{cause="ended"}
           )
         for: 0s
         labels:
@@ -1223,6 +1224,7 @@ groups:
             nomad:job_problem:confirmed{kind=~"deployment_failing|job_rolled_back", severity="warning"}
             or nomad:job_problem:confirmed{kind=~"job_down|job_starting|job_degraded", severity="warning"}
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_deployment_status{status=~"failed|rolled_back"}
+              unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_problem_start_timestamp_seconds{cause="ended"}
           )
         for: 0s
         labels:

@@ -74,8 +74,7 @@ def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
     names = [truncate(str(key), MAX_NAME_LENGTH) for key in sorted(backlog.jobs)]
     effect = f"Nomad places and replaces no allocations of {format_list(names)}."
     message = f"{effect} {reason.finding}".rstrip()
-    # The first sentence of the details ends up in the title of a notification.
-    details = f"{reason.finding.lower()} {effect}" if backlog.is_paused else message
+    cause = "the evaluation broker is paused" if backlog.is_paused else "evaluations are not processed"
     lower_bound = "at least " if backlog.evaluations >= EVALUATIONS_LIMIT else ""
     command = nomad_command(reason.subcommand, region=region.name, options=reason.options)
     return Problem(
@@ -84,7 +83,7 @@ def _problem(region: RegionKey, backlog: Backlog, read_at: float) -> Problem:
         since=Since(backlog.since),
         # The number grows all the time, and each change of the details would be a new series.
         message=f"{message} Waiting evaluations: {lower_bound}{backlog.evaluations}.",
-        details=details,
+        details=f"{cause}. {effect}",
         remedy=Remedy(reason.advice, command, is_action=reason.is_action),
         is_confirmed=read_at - backlog.since >= STALL_SECONDS,
     )

@@ -238,6 +238,11 @@ COURSES = [
         {5: DOWN | one("DeploymentFailed")},
     ),
     case(
+        "failed deployment is no alert with the text of a problem that has ended",
+        course(IS_DOWN.lasting(2), broken("job_down", FAILED_DEPLOYMENT, cause="ended")),
+        {8: DOWN},
+    ),
+    case(
         "failure of a periodic job outlasts garbage collection and a restart, until a run succeeds",
         course(RUN_FAILED, NO_EXPORTER.lasting(3), state("scheduled").lasting(20), state("succeeded")),
         {**always(PERIODIC, 6, 29), 30: {}},

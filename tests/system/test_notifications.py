@@ -159,11 +159,17 @@ TITLES = {
         over(job_down("worse", "job", alertname="NomadJobDegraded")),
         job_down("worse", "job"),
     ],
-    "[ENDED] Client c1 in prod/eu: “node down” is no longer reported (and 1 more)": [
+    "[ENDING] Client c1 in prod/eu: “node down” is no longer reported (and 1 more)": [
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
-    "[ENDED] Cluster prod/eu: “quorum lost” is no longer reported": [over(alert("NomadQuorumLost", ""))],
+    "[ENDING] Cluster prod/eu: “quorum lost” is no longer reported (and 1 more)": [
+        over(alert("NomadNoLeader", "", age=1, nomad_fault="servers", job="other")),
+        over(alert("NomadQuorumLost", "", nomad_fault="servers")),
+    ],
+    f"[WARNING] Job web is down in prod: {'x' * 60}": [
+        alert("NomadJobDown", f"Job default/web is down in prod/global: {'x' * 60}.")
+    ],
     "[FIRING] DiskFull": [{"labels": {"alertname": "DiskFull"}}],
 }
 

@@ -34,8 +34,9 @@ def test_problem_names_some_jobs_and_begins_with_the_wait():
     problem = stall(evaluations=EVALUATIONS_LIMIT, jobs=frozenset(key_of(f"x/{name}") for name in "gfedcba"))
 
     assert (problem.kind, problem.since) == (Kind.SCHEDULING_STALLED, Since(SINCE))
-    assert problem.details == "Nomad places and replaces no allocations of x/a, x/b, x/c, x/d, x/e and 2 more."
-    assert problem.message == f"{problem.details} Waiting evaluations: at least 1000."
+    effect = "Nomad places and replaces no allocations of x/a, x/b, x/c, x/d, x/e and 2 more."
+    assert problem.details == f"evaluations are not processed. {effect}"
+    assert problem.message == f"{effect} Waiting evaluations: at least 1000."
 
 
 @pytest.mark.parametrize(
@@ -53,7 +54,8 @@ def test_problem_names_some_jobs_and_begins_with_the_wait():
 def test_pause_is_named_only_if_it_was_read(is_paused, finding, command):
     problem = stall(is_paused=is_paused)
 
-    assert problem.details.partition("shop/pay.")[2] == finding
+    assert f"shop/pay.{finding} Waiting" in problem.message
+    assert problem.details.startswith("the evaluation broker is paused.") == bool(is_paused)
     assert problem.remedy.command == f"nomad {command}"
     assert problem.remedy.is_action == bool(is_paused)
 
