@@ -165,7 +165,7 @@ def ended(at: float, receiver: str = "tickets") -> Notification:
     return Notification(at, receiver, "[ENDED] c1", "c1", [Alert({"alertname": "NomadNodeDown"}, "", is_firing=False)])
 
 
-TOLD = Told({"tickets": ["c1"]}, title=["down"])
+TOLD = Told({"tickets": ["c1"]}, cause="down")
 COURSE = Course(began=0, repaired=600, seen_repaired=630)
 
 
@@ -201,10 +201,10 @@ def test_messages_at_their_deadlines_are_in_time() -> None:
         (sent(-5), "must be notified within 180s (got -5s)"),
         (sent(60, "a job is down")._replace(text="Perhaps c1 is the cause."), "was not told: c1"),
         (sent(60)._replace(title="[WARNING] down", text="1 more"), "was not told: c1"),
-        (sent(60)._replace(title="[WARNING] c1"), "was not told in the title: down"),
+        (sent(60)._replace(title="[WARNING] c1"), "must get a title with down (got [WARNING] c1)"),
         (sent(60, severity="critical"), "must get a title that begins with [CRITICAL] (got [WARNING] c1 is down)"),
         (sent(60, "c1 is down".ljust(111)), "must get a title of at most 120 characters (got 121)"),
-        (sent(60)._replace(text="x" * 3501), "must get a text of 1 to 3500 characters (got 3501)"),
+        (sent(60)._replace(text="c1".ljust(3501)), "must get a text of 1 to 3500 characters (got 3501)"),
         (
             sent(60)._replace(alerts=[*sent(60).alerts, *ended(60).alerts]),
             "was told that the lasting fault is resolved (NomadNodeDown)",
@@ -233,7 +233,24 @@ def test_partial_repair_is_one_warning_about_the_rest(jobs: list[str], is_missed
     told = Told({"tickets": ["c1"]}, still_broken=["db"])
     updates = [sent(400, f"{job} is down", nomad_job=job) for job in jobs]
 
-    assert bool(find_misses(told, [sent(60), *updates, ended(700)], COURSE)) == is_missed
+    assert bool(find_misses(told, [sent(60), *updates, ended(700)._replace(title="[ENDED] db")], COURSE)) == is_missed
+
+
+@pytest.mark.parametrize(
+    ("told", "updates"),
+    [
+        (Told({"tickets": []}, subject="db"), []),
+        (Told({"tickets": []}, still_broken=["db"]), [sent(400, "db", nomad_job="db")]),
+    ],
+)
+def test_all_clear_about_another_subject_is_a_miss(told: Told, updates: list[Notification]) -> None:
+    misses = find_misses(told, [sent(60, "db"), *updates, ended(700)], COURSE)
+
+    assert misses == ["tickets must get a title with db (got [ENDED] c1)"]
+
+
+def test_text_may_count_the_alerts_that_do_not_fit() -> None:
+    assert sent(60)._replace(text="Alertmanager lists 9 more.").says("c1")
 
 
 def test_every_incident_that_notifies_is_repaired() -> None:

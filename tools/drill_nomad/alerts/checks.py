@@ -51,7 +51,7 @@ def _fault(name: str, app: Spec, condition: str, failing: int) -> AlertIncident:
     """Return the incident in which so many of two allocations fail their check, until they are repaired."""
     return AlertIncident(
         name,
-        Told({TICKETS: (name, f"is {condition}", "check")}),
+        Told({TICKETS: (name, f"is {condition}", "check")}, subject=name, cause="check"),
         before=deploy(_web(app)),
         steps=(break_job,),
         after=(
@@ -176,7 +176,7 @@ def _around_outage(provider: str, client: str) -> tuple[AlertIncident, ...]:
 def _fails_later(name: str, provider: str, seconds: float) -> AlertIncident:
     return AlertIncident(
         name,
-        Told({TICKETS: (name, "is down", "check")}),
+        Told({TICKETS: (name, "is down", "check")}, subject=name, cause="check"),
         before=deploy(_web(checked_app(provider))),
         steps=(pause(seconds), break_job),
         repair=(mend_job,),

@@ -51,9 +51,11 @@ class Notification(NamedTuple):
         return [alert for alert in self.alerts if alert.is_firing]
 
     def says(self, pattern: str) -> bool:
-        """Return whether the text states something. Advice does not count, because it lists possible causes."""
-        summaries = " ".join(alert.summary for alert in self.firing)
-        return all(re.search(pattern, each) for each in (summaries, f"{self.title}\n{self.text}"))
+        """Return whether a summary states something, and the text shows it or counts the alerts that do not fit."""
+        # The text alone is not enough, because its advice lists possible causes.
+        if not any(re.search(pattern, alert.summary) for alert in self.firing):
+            return False
+        return bool(re.search(pattern, self.text) or re.search(r"Alertmanager lists \d+ more", self.text))
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,8 +66,10 @@ class Told:
     """For each receiver, the regular expressions that its warning must match."""
     within: float = 180.0
     """The seconds from the start of the fault until the warnings."""
-    title: Sequence[str] = ()
-    """The regular expressions that the title of each warning must match."""
+    subject: str = ""
+    """The regular expression that every title must match, so that the all-clear is recognized as the warning's end."""
+    cause: str = ""
+    """The regular expression that the title of the first warning must also match."""
     still_broken: Sequence[str] = ()
     """The jobs that a partial repair leaves broken. If there are any, a second warning must be about just these."""
 
@@ -140,6 +144,7 @@ def _misses_of_receiver(told: Told, receiver: str, received: Sequence[Notificati
             yield from _misses_of_update(told, warning)
     for notification in received:
         yield from _misses_of_form(notification)
+        yield from _misses_of_title(told, notification, is_first=notification is received[0])
         if not notification.firing:
             yield from _misses_of_all_clear(notification, course)
 
@@ -151,9 +156,6 @@ def _misses_of_first_warning(told: Told, warning: Notification, course: Course) 
     missing = [pattern for pattern in told.texts[warning.receiver] if not warning.says(pattern)]
     if missing:
         yield f"was not told: {', '.join(missing)}"
-    missing = [pattern for pattern in told.title if not re.search(pattern, warning.title)]
-    if missing:
-        yield f"was not told in the title: {', '.join(missing)}"
     resolved = {alert.labels["alertname"] for alert in warning.alerts if not alert.is_firing}
     if resolved:
         yield f"was told that the lasting fault is resolved ({', '.join(sorted(resolved))})"
@@ -172,6 +174,13 @@ def _misses_of_all_clear(all_clear: Notification, course: Course) -> Iterator[st
         delay = all_clear.at - course.seen_repaired
         if not 0 <= delay <= ALL_CLEAR_SECONDS:
             yield f"must get the all-clear within {ALL_CLEAR_SECONDS:.0f}s (got {delay:.0f}s)"
+
+
+def _misses_of_title(told: Told, notification: Notification, *, is_first: bool) -> Iterator[str]:
+    detail = told.cause if is_first else "|".join(told.still_broken)
+    for pattern in (told.subject, detail):
+        if not re.search(pattern, notification.title):
+            yield f"must get a title with {pattern} (got {notification.title})"
 
 
 def _misses_of_form(notification: Notification) -> Iterator[str]:

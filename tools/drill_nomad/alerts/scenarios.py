@@ -53,7 +53,7 @@ def _of_job(
     incident = _INCIDENTS[name]
     return AlertIncident(
         name,
-        Told({TICKETS: (name, cause)}, within, title=(name, cause)),
+        Told({TICKETS: (name, cause)}, within, subject=name, cause=cause),
         steps=(*incident.steps, *until_fault),
         before=incident.before,
         repair=repair,
@@ -116,7 +116,12 @@ JOBS = Scenario(
         _of_job("sidecar-crashes", "proxy"),
         _of_job("check-restart", "check failed", pause(30)),  # The third failed check restarts the task.
         _of_job("typo-in-new-version", "driver could not start"),
-        _of_job("system-fails-on-one-node", "second", repair=(submit(job("system", group())),)),
+        replace(
+            _of_job("system-fails-on-one-node", _EXITS, repair=(submit(job("system", group())),)),
+            told=Told(
+                {TICKETS: ("system-fails-on-one-node", "second")}, subject="system-fails-on-one-node", cause=_EXITS
+            ),
+        ),
         _of_job("variable-missing", "template", repair=(change_variable, submit(_NEEDS_VARIABLE))),
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),
         _of_job("volume-missing", "provide the volumes"),
@@ -153,7 +158,7 @@ def _stranded(count: int) -> AlertIncident:
     """Return the incident in which a client dies, and so many jobs can run nowhere else."""
     return AlertIncident(
         "stranded",
-        replace(_told_about_many("stranded", count, "doomed"), title=("doomed",)),
+        replace(_told_about_many("stranded", count, "doomed"), subject="doomed"),
         before=(*_many(service(), count), _until_all_run),
         steps=(power_off("doomed"),),
         repair=(power_on("doomed"),),
@@ -209,7 +214,7 @@ BROKEN_DRIVER = Scenario(
 
 _IDLE_CLIENT_DIES = AlertIncident(
     "idle-client-dies",
-    Told({TICKETS: ("doomed",)}, REBOOT_OR_FAULT_SECONDS, title=("doomed",)),
+    Told({TICKETS: ("doomed",)}, REBOOT_OR_FAULT_SECONDS, subject="doomed"),
     steps=(power_off("doomed"),),
     repair=(power_on("doomed"),),
     clients=("doomed",),
@@ -219,7 +224,7 @@ IDLE_CLIENT = Scenario("idle-client", (_IDLE_CLIENT_DIES,), other_clients=_SPARE
 
 _SERVER_DIES = AlertIncident(
     "server-dies",
-    Told({TICKETS: ("server-3", "no other server may stop")}, REBOOT_OR_FAULT_SECONDS, title=("server-3",)),
+    Told({TICKETS: ("server-3", "no other server may stop")}, REBOOT_OR_FAULT_SECONDS, subject="server-3"),
     before=(machines.until_servers_are_healthy,),
     steps=(power_off("server-3"),),
     repair=(power_on("server-3"),),
@@ -249,7 +254,7 @@ NO_LEADER = Scenario(
         ),
         AlertIncident(
             "quorum-lost",
-            Told({PAGER: ("no quorum",)}, title=("no quorum",)),
+            Told({PAGER: ("no quorum",)}, subject="quorum"),
             steps=(_UNTIL_JOBS_ARE_NOTIFIED,),
             repair=(machines.until_servers_are_healthy,),
             lasts=_OUTAGE_SECONDS,
@@ -302,7 +307,7 @@ EXPORTER_OUTAGE = Scenario(
         *_LASTING_FAULTS,
         AlertIncident(
             "exporter-dies",
-            Told({PAGER: ("exporter",)}, OUTAGE_OR_RESTART_SECONDS, title=("exporter",)),
+            Told({PAGER: ("exporter",)}, OUTAGE_OR_RESTART_SECONDS, subject="exporter"),
             steps=(_UNTIL_JOBS_ARE_NOTIFIED, power_off("exporter")),
             repair=(power_on("exporter"),),
             lasts=_OUTAGE_SECONDS,
