@@ -115,6 +115,16 @@ def test_new_fault_is_not_called_partly_over_beside_an_earlier_fault(alertmanage
     eventually_equal(lambda: [message["title"] for message in slack.messages], ["[WARNING] Client c1 is down"] * 2)
 
 
+def test_all_clear_names_the_job_that_was_repaired_last(alertmanager: Alertmanager, slack: Slack) -> None:
+    first, last = job_down("a", "capacity", age=9), job_down("b", "capacity")
+    alertmanager.post([last])
+    slack.wait_for("[WARNING] Job shop/b is down")
+
+    alertmanager.post([{**first, "endsAt": minutes_ago(3)}, ended(last)])
+
+    eventually(lambda: slack.messages[-1]["title"].startswith("[ENDED] Job shop/b "))
+
+
 def test_dead_client_is_the_title_and_comes_before_its_jobs(alertmanager: Alertmanager, slack: Slack) -> None:
     alertmanager.post([*(job_down(job, "clients", age=1) for job in "abc"), dead_client("c1")])
 
@@ -163,7 +173,7 @@ TITLES = {
         over(dead_client("c1")),
         over(job_down("web", "clients")),
     ],
-    "[ENDING] Cluster prod/eu: “quorum lost” is no longer reported (and 1 more)": [
+    "[ENDING] Cluster prod/eu: “quorum lost” is no longer reported": [
         over(alert("NomadNoLeader", "", age=1, nomad_fault="servers", job="other")),
         over(alert("NomadQuorumLost", "", nomad_fault="servers")),
     ],
