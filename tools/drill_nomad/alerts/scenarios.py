@@ -89,7 +89,7 @@ def _until_all_run(stage: Stage) -> None:
     stage.wait_until("all jobs run", lambda: all(stage.state_of(name) == "running" for name in jobs))
 
 
-_EXITS = "code 1"
+_EXITS = "exited with code 1"
 
 _LASTING_FAULTS = (
     _of_job("exit-code", "code 3"),
@@ -122,7 +122,7 @@ JOBS = Scenario(
                 {TICKETS: ("system-fails-on-one-node", "second")}, subject="system-fails-on-one-node", cause=_EXITS
             ),
         ),
-        _of_job("variable-missing", "template", repair=(change_variable, submit(_NEEDS_VARIABLE))),
+        _of_job("variable-missing", "template of task app waits", repair=(change_variable, submit(_NEEDS_VARIABLE))),
         _of_job("prestart-hangs", "migrate", within=SLOW_OR_STUCK_SECONDS),
         _of_job("volume-missing", "provide the volumes"),
         _of_job("node-pool-empty", "node pool"),
