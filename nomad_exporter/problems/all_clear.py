@@ -25,10 +25,10 @@ SETTLE = 90.0
 """The seconds from the repair of a whole fault to its all-clear. The alerts that it inhibits end in this time."""
 
 PARTIAL = 120.0
-"""The seconds for which the repaired part of a fault waits for the next part."""
+"""The seconds without a further repair after which a partial repair is reported."""
 
 LONGEST = 300.0
-"""The longest wait for other problems. In a large fleet, some client has always just returned."""
+"""The longest time for which a repaired problem keeps its series. In a large fleet, repairs never pause."""
 
 
 class Told(NamedTuple):

@@ -145,22 +145,13 @@ def test_three_restarts_to_try_a_setting_notify_nobody(play, agent):
     assert (play.minutes_by_alert(), set(play.statuses)) == ({}, {200})
 
 
-def clients_die(play):
-    for client in ("c1", "c2"):
-        play.cluster.kill(client)
-    play.run(240)
-    play.cluster.start("c1")
-    play.run(40)
-    play.cluster.start("c2")
-
-
-def servers_die(play):
-    for server in ("s2.global", "s3.global"):
-        play.cluster.kill(server)
+def die_and_return_in_turn(play, first, second):
+    play.cluster.kill(first)
+    play.cluster.kill(second)
     play.run(300)
-    play.cluster.start("s2.global")
+    play.cluster.start(first)
     play.run(40)
-    play.cluster.start("s3.global")
+    play.cluster.start(second)
 
 
 def confirmed(play, fault):
@@ -170,19 +161,19 @@ def confirmed(play, fault):
 
 
 @pytest.mark.parametrize(
-    ("incident", "fault", "kinds", "alerts"),
+    ("agents", "fault", "kinds", "alerts"),
     [
-        (clients_die, "clients", {"node_lost", "job_down"}, {"NomadNodeDown", "NomadClientsNotReady", "NomadJobDown"}),
+        (("c1", "c2"), "clients", {"node_lost", "job_down"}, {"NomadNodeDown", "NomadClientsNotReady", "NomadJobDown"}),
         (
-            servers_die,
+            SERVERS[1:],
             "servers",
             {"agent_silent", "quorum_lost"},
             {"NomadAgentNotLive", "NomadQuorumLost", "NomadNoLeader"},
         ),
     ],
 )
-def test_cause_and_effects_end_in_the_same_scrape_and_so_do_their_alerts(play, incident, fault, kinds, alerts):
-    incident(play)
+def test_cause_and_effects_end_in_the_same_scrape_and_so_do_their_alerts(play, agents, fault, kinds, alerts):
+    die_and_return_in_turn(play, *agents)
     scrapes = []
     for _ in range(0, 240, STEP):
         play.run(STEP)

@@ -23,7 +23,7 @@ def check(tmp_path):
 
 RISKY = {
     "NomadNodeDown: {severity: Critical}": "no route for the severity Critical",
-    "NomadNodeDown: {labels: {severity: critcal}}": "no route for the severity critcal",
+    "NomadNodeDown: {labels: {severity: urgent}}": "no route for the severity urgent",
     "NomadJobDown: {severity: critical, warning: {enabled: false}}": "the jobs that are not critical never raise",
     "NomadJobDown: {critical: {enabled: false}}": "the critical jobs never raise",
     "NomadExporterDown: {warning: {enabled: false}}": "The other rule has a different condition",
