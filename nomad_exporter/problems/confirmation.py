@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems.faults import fault_of
+from nomad_exporter.problems.kinds import Kind
 from nomad_exporter.problems.problem import Problem, ProblemKey
 from nomad_exporter.problems.traits import Fault, Severity
 
@@ -69,21 +70,26 @@ def _has_outlasted_patience(problem: Problem, now: float) -> bool:
 
 
 def _begun_together(problems: Sequence[Problem], confirmed: set[ProblemKey]) -> set[ProblemKey]:
-    """Return the problems of nodes and jobs that began together with a confirmed one that has the same fault."""
+    """Return the problems that began together with a confirmed one that has the same fault."""
     starts: dict[_Incident, dict[ProblemKey, float]] = defaultdict(dict)
     for problem in problems:
-        if problem.severity is Severity.NOTICE or not (problem.about.node or problem.about.job):
-            continue
-        fault = fault_of(problem)
         # A restarted exporter dates all problems at its own start, so only exact starts are compared.
-        if fault in _SHARED_FAULTS and problem.since and problem.since.is_exact:
-            starts[problem.region, fault][problem.key] = problem.since.time
+        if _can_share_incident(problem) and problem.since and problem.since.is_exact:
+            starts[problem.region, fault_of(problem)][problem.key] = problem.since.time
 
     together = set()
     for by_key in starts.values():
         certain = sorted(start for key, start in by_key.items() if key in confirmed)
         together |= {key for key, start in by_key.items() if _has_near(certain, start)}
     return together
+
+
+def _can_share_incident(problem: Problem) -> bool:
+    if problem.severity is Severity.NOTICE:
+        return False
+    if problem.about.node or problem.about.job:
+        return fault_of(problem) in _SHARED_FAULTS
+    return problem.kind is Kind.AGENT_SILENT
 
 
 def _has_near(times: Sequence[float], time: float) -> bool:

@@ -9,7 +9,7 @@ from nomad_exporter.nomad.agent import RegionKey
 from nomad_exporter.problems import recurrence
 from nomad_exporter.problems.events import step_events
 from nomad_exporter.problems.findings import RECURRING, cause_label
-from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.kinds import REBOOT, Kind
 from nomad_exporter.problems.problem import About, Problem, Since
 from nomad_exporter.problems.record import FIRST_LOOK_SECONDS, KEEP_SECONDS, MAX_ENDED, first_record, next_step
 from tests.support.pages import NOW
@@ -309,3 +309,13 @@ def test_confirmed_notice_is_a_warning():
 def test_finder_that_forgets_to_confirm_is_an_error_and_no_silence():
     with pytest.raises(ValueError, match="the finder of job_down must decide"):
         Recording(of_job(Kind.JOB_DOWN))
+
+
+@pytest.mark.parametrize(("delay", "confirmed"), [(10, {"s1", "s2"}), (70, {"s1"})])
+def test_servers_that_die_within_a_minute_are_confirmed_together(delay, confirmed):
+    first = problem(since=Since(NOW.wall, is_exact=True))
+    second = problem(name="s2", since=Since(NOW.wall + delay, is_exact=True))
+
+    recording = Recording().run(delay, first).run(int(REBOOT) - delay, first, second)
+
+    assert {each.name for each in recording.record.problems if each.is_confirmed} == confirmed
