@@ -243,6 +243,10 @@ groups:
             unless nomad_exporter_http_requests_total{code="200"} >= nomad_exporter_http_requests_total{code="200"} offset 1m
             and on (job, instance) nomad:exporter_settled:bool == 1
           )
+          # A new exporter needs ten minutes to see that a fault keeps coming back.
+          or ALERTS{alertstate="firing", alertname="NomadAgentNotLive"}
+            and on (job, nomad_cluster, agent, member) last_over_time(nomad_problem_start_timestamp_seconds{cause="recurring"}[1h])
+            unless on (job, nomad_cluster) (nomad:exporter_agents:count and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
           # Every exporter still has the series of the outage, or of the agent's problem.
           or ALERTS{alertstate="firing", alertname=~"NomadQuorumLost|NomadNoLeader|NomadLeaderHangs"}
             and on (job, nomad_cluster, nomad_region) nomad_cluster_has_leader
@@ -926,6 +930,10 @@ groups:
               and on (job, nomad_cluster, nomad_region, agent) nomad_problem_start_timestamp_seconds{kind="node_lost", confirmed="false"}
             or nomad:node_problem:confirmed and on (job) nomad:exporter_settled:bool == 0
               unless on (job, nomad_cluster, nomad_region) (nomad_cluster_nodes and on (job, instance) nomad:exporter_settled:bool == 1)
+            # A new exporter needs ten minutes to see that a fault keeps coming back.
+            or nomad:node_problem:confirmed and on (job, nomad_cluster, nomad_region, agent, kind, driver)
+              last_over_time(nomad_problem_start_timestamp_seconds{summary=~".+, again and again.+"}[1h])
+              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_nodes and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
           )
           unless on (job, nomad_cluster, nomad_region, agent) (
             nomad_node_condition{condition=~"replaced|drained"}
@@ -963,6 +971,10 @@ groups:
               )
               unless on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job)
                 sum without (task_group) (nomad_job_allocations_unknown_checks) == 0
+            # A new exporter needs ten minutes to see that a fault keeps coming back.
+            or nomad:job_problem:confirmed and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job, kind)
+              last_over_time(nomad_problem_start_timestamp_seconds{summary=~".+, again and again.+"}[1h])
+              unless on (job, nomad_cluster, nomad_region) (nomad_cluster_jobs and on (job, instance) min_over_time(nomad:exporter_settled:bool[8m]) == 1)
             # A restarted exporter finds no result of a periodic job whose runs Nomad has collected.
             or nomad:job_problem:confirmed{kind="periodic_job_failed"}
               and on (job, nomad_cluster, nomad_region, nomad_namespace, nomad_job) nomad_job_state{state="scheduled"}

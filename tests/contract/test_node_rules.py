@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from nomad_exporter.problems.recurrence import AGAIN
 from tests.support.node_series import Client, Exporter, Samples, over_time
 from tests.support.profiles import share
 from tests.support.rule_cases import CRITICAL, WARNING
@@ -202,9 +203,20 @@ def restarted(name: str, *phases: tuple[float, Samples]) -> RuleTest:
     return RuleTest(name, over_time(confirmed, (2, {}), *phases, confirmed), during(1, 28, {DOWN: 1}))
 
 
-def ended_problem(agent: str, kind: str) -> Samples:
+def problem_of(agent: str, kind: str, **more: str) -> Samples:
     labels = f'job="nomad",instance="{EXPORTER.instance}",nomad_cluster="prod",nomad_region="global",agent="{agent}"'
-    return {problem(labels, kind, cause="ended"): 1}
+    return {problem(labels, kind, **more): 1}
+
+
+def ended_problem(agent: str, kind: str) -> Samples:
+    return problem_of(agent, kind, cause="ended")
+
+
+def recurring_before_a_restart() -> RuleTest:
+    pausing = EXPORTER.sees(*WORKING, Client("c1"))
+    recurring = pausing | problem_of("c1", "node_lost", summary=f"Client c1 is lost{AGAIN}.")
+    series = over_time((12, recurring), (3, {}), (15, pausing))
+    return RuleTest("new exporter gets ten minutes to see a client flap", series, {**during(1, 23, {DOWN: 1}), 26: {}})
 
 
 REPAIRED = EXPORTER.sees(*WORKING, Client("c1", "replaced"), Client("c2"), Client("new"))
@@ -302,6 +314,7 @@ STORIES = [
     ),
     in_two_places("clients of another cluster have the same names", Exporter(cluster="dev")),
     in_two_places("clients of another region have the same names", Exporter("e2:9441", region="us")),
+    recurring_before_a_restart(),
     restarted_beside_a_namesake(),
     never_answered_beside_a_namesake(),
     purged_with_its_exporter(),

@@ -342,6 +342,11 @@ WHOLE = [
         {START + 1: NOT_LIVE.firing, 30: NOT_LIVE.firing},
     ),
     RuleTest(
+        "new exporter gets ten minutes to see that an agent keeps failing",
+        ended(changed(healthy(), S1_RECURS), 15) | begun(healthy(SECOND), 16),
+        {14: NOT_LIVE.firing, 24: NOT_LIVE.firing, 28: {}},
+    ),
+    RuleTest(
         "agent that keeps failing for only one exporter of a pair raises nothing",
         changed(healthy(), S1_RECURS) | healthy(SECOND),
         {START + 1: {}, 30: {}},
