@@ -322,6 +322,9 @@ def test_alerts_are_changed_by_name_and_severity() -> None:
 def test_runbooks_are_at_another_address() -> None:
     project, changed = alerts(rules()), alerts(rules(runbooks=WIKI))
 
+    for (name, severity), rule in changed.items():
+        exporter = rule["annotations"].pop("exporter_url")
+        assert f"{exporter}/runbooks#{name}" == project[name, severity]["annotations"]["runbook_url"]
     assert {rule["annotations"].pop("runbook_url") for rule in changed.values()} == {
         f"{WIKI}#{rule['annotations'].pop('runbook_url').rpartition('#')[2].lower()}" for rule in project.values()
     }

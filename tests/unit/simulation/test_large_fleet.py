@@ -100,8 +100,8 @@ class Fleet:
         return respond(self.exporter, self.loop, target).body.decode()
 
     def problems(self, name: str) -> list[tuple[str, str]]:
-        """Return the kind of each problem of an agent, and whether it is confirmed."""
-        pattern = rf'^nomad_problem_start.*kind="(\w+)".*confirmed="(\w+)".*agent="{name}"'
+        """Return the kind of each present problem of an agent, and whether it is confirmed."""
+        pattern = rf'^nomad_problem_start(?!.*cause="ended").*kind="(\w+)".*confirmed="(\w+)".*agent="{name}"'
         return re.findall(pattern, self.text("/metrics"), re.MULTILINE)
 
     def probe(self, target: str) -> Response:

@@ -110,7 +110,7 @@ _UNREAD_JOBS: Parts = {
 
 _ALL_ROWS: Parts = {
     **_OUTAGES,
-    "Servers that respond to no exporter.": _agent_rows(f"{_of_kinds(Kind.AGENT_SILENT)} {_UNLESS_READY}", "server"),
+    "Dead servers.": _agent_rows(f"{_of_kinds(Kind.AGENT_SILENT)} {_UNLESS_READY}", "server"),
     "Regions that are short of servers, unless another exporter sees them all.": _region_rows(
         f"{_of_kinds(*_WEAK)} unless on ({CLUSTER}) {clusters.in_state('ok')}"
     ),
