@@ -142,7 +142,7 @@ groups:
           runbook_url: '{{ with printf "nomad_exporter_build_info{job=%q}" $labels.job | query }}http://{{ . | first | label "instance" }}{{ end }}/runbooks#NomadJobsUnread'
 
       # A request fails, jobs or their service checks stay unknown, or a limit leaves jobs out. The wait is longer than the
-      # first reads of a large region take.
+      # first reads of a large region take. The alert also fires if this file is loaded without nomad.rules.yml.
       - alert: NomadJobsIncomplete
         expr: |
           group by (job, nomad_cluster, nomad_region) (
@@ -153,6 +153,7 @@ groups:
                 last_over_time(nomad_cluster_jobs_capability{capability="read-job-scaling"}[3m]) == 0
             or last_over_time(nomad_agent_info{role=~"server.*"}[3m])
               and on (job, instance, nomad_cluster, agent) last_over_time(nomad_exporter_poll_omitted_values{source="jobs"}[3m])
+            or nomad_cluster_jobs and on (job) (nomad_exporter_build_info unless on (job) nomad:exporter_settled:bool)
           )
           or group by (job, nomad_cluster, nomad_region) (nomad:alert:held{alertname="NomadJobsIncomplete"})
         for: 15m
@@ -161,11 +162,15 @@ groups:
           alert_source: nomad-exporter
         annotations:
           summary: >-
+            {{ if printf `nomad_exporter_build_info{job=%q} unless on (job) nomad:exporter_settled:bool` $labels.job | query -}}
+            No alert about a job can fire until you load nomad.rules.yml.
+            {{- else -}}
             Facts about jobs of {{ $labels.nomad_cluster }}/{{ $labels.nomad_region }} are not read
             {{- with printf `nomad_cluster_jobs_incomplete{job=%q, nomad_cluster=%q, nomad_region=%q}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }}: {{ . | first | label "reason" }}{{ end }}.
             {{- with printf `nomad_problem_start_timestamp_seconds{job=%q, nomad_cluster=%q, nomad_region=%q, kind="checks_unknown"}`
             $labels.job $labels.nomad_cluster $labels.nomad_region | query }} {{ . | first | label "summary" }}{{ end }}
+            {{- end }}
           description: >-
             Alerts that need these facts cannot fire. First look: `curl -s localhost:9441/` on the exporter, which names
             the remedy.

@@ -8,8 +8,9 @@ import yaml
 
 from nomad_exporter.jobs.judge.states import Condition, JobState
 from nomad_exporter.problems.kinds import Kind
+from nomad_exporter.problems.recurrence import AGAIN
 from tests.support.profiles import share
-from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem
+from tests.support.rule_tests import START, RuleTest, begun, ended, labelled, problem, run_rule_tests
 from tools.catalogue import FAMILY_NAMES
 from tools.rules import FILES, JOB_RULES, RULES, load_job_alerts
 
@@ -121,6 +122,7 @@ DOWN, PERIODIC = one("JobDown"), one("PeriodicJobFailed")
 IS_DOWN = broken("job_down")
 MAY_BE_DOWN = broken("job_down", is_confirmed=False)
 WAS_DOWN = broken("job_down", cause="ended")
+RECURS = broken("job_down", summary=f"Job shop/web is down{AGAIN}.")
 NOT_STARTING = broken("job_starting")
 RUN_FAILED = broken("periodic_job_failed").lasting(2)
 FAILED_DEPLOYMENT = f'nomad_job_deployment_status{{{JOB},status="failed"}}'
@@ -197,6 +199,12 @@ COURSES = [
         course(IS_DOWN.lasting(2), NO_EXPORTER) | begun(of_second_exporter(course(RUNNING)), 15),
         {15: DOWN, 16.5: DOWN, 17: {}},
     ),
+    case(
+        "new exporter gets ten minutes to see a recurring fault again",
+        course(RECURS.lasting(7), NO_EXPORTER.lasting(3), RUNNING),
+        {**always(DOWN, 5, 24), 25.5: {}},
+    ),
+    case("recurring fault ends with its series", course(RECURS.lasting(7), RUNNING), {11.5: DOWN, 12: {}}),
     case(
         "restart between two scrapes resolves nothing",
         course(IS_DOWN.lasting(2), RUNNING.lasting(1.5), IS_DOWN) | {REQUESTS: [(50, 7), (1, LONG)]},
@@ -330,6 +338,12 @@ TESTS = {test.name: test for test in share(ALL)}
 @pytest.mark.parametrize("name", TESTS)
 def test_alert(complaints, name):
     assert complaints.get(name, []) == []
+
+
+def test_file_that_is_loaded_without_the_main_file_raises_an_alert(tmp_path):
+    alone = RuleTest("alone", course(RUNNING), {14.5: {}, 15: INCOMPLETE}, JOB_RULES, STEP)
+
+    assert run_rule_tests([alone], tmp_path) == {}
 
 
 def test_every_alert_has_a_case():
