@@ -156,9 +156,11 @@ PREEMPTION = Scenario(
 
 def _stranded(count: int) -> AlertIncident:
     """Return the incident in which a client dies, and so many jobs can run nowhere else."""
+    # The pager and the team get only the alert about their job, so that job is their subject.
+    subject = "Client doomed|stranded-critical|stranded-team"
     return AlertIncident(
         "stranded",
-        replace(_told_about_many("stranded", count, "doomed"), subject="doomed"),
+        replace(_told_about_many("stranded", count, "doomed"), subject=subject, cause="doomed"),
         before=(*_many(service(), count), _until_all_run),
         steps=(power_off("doomed"),),
         repair=(power_on("doomed"),),
