@@ -91,7 +91,7 @@ class SimulatedDemo:
     def get(self, target: str, **headers: str) -> tuple[int, str]:
         """Return the status and the body of the exporter's response to a path and a query."""
         response = respond(self._exporter, self._loop, target, **headers)
-        # As the server does. The rules recognize a restart by this counter.
+        # The real server counts each request, and the rules recognize a restart by that counter.
         self._exporter.self_metrics.requests.count(target.partition("?")[0], response.status_code, 0.0)
         return response.status_code, response.body.decode()
 
