@@ -96,13 +96,19 @@ def _is_lasting_loop(judged: JudgedJob, read_at: float) -> bool:
 def _last_evidence(loop: Trouble, read_at: float) -> float:
     """Return the latest time at which a loop is known to have gone on.
 
-    A task that runs may have healed. So may a task whose replacement has not had its first try.
+    A task that runs may have healed. So may a task whose first replacement has not had its try.
     """
-    has_new_allocation = loop.phase is Phase.STARTING and loop.last_change > loop.last_failure
-    is_being_replaced = loop.phase is Phase.AWAITING_REPLACEMENT or has_new_allocation
-    if loop.phase is Phase.RUNNING or (is_being_replaced and read_at - loop.last_failure < REPLACEMENT_START):
+    if loop.phase is Phase.RUNNING or _awaits_first_replacement(loop, read_at):
         return loop.last_failure
     return read_at
+
+
+def _awaits_first_replacement(loop: Trouble, read_at: float) -> bool:
+    has_failed_in_replacement = loop.origin.created > loop.began
+    if has_failed_in_replacement or read_at - loop.last_failure >= REPLACEMENT_START:
+        return False
+    has_new_allocation = loop.phase is Phase.STARTING and loop.last_change > loop.last_failure
+    return loop.phase is Phase.AWAITING_REPLACEMENT or has_new_allocation
 
 
 def _patience(judged: JudgedJob, *, is_autoscaled: bool) -> float:

@@ -5,7 +5,7 @@ import pytest
 from nomad_exporter.jobs.judge.all_jobs import judge_jobs
 from nomad_exporter.jobs.judge.patience import is_confirmed
 from nomad_exporter.jobs.read.model import Ending, Jobs, Outcome, PlacementReason
-from nomad_exporter.jobs.read.troubles import Phase
+from nomad_exporter.jobs.read.troubles import Origin, Phase
 from tests.support.job_facts import KEY, NOON, batch, deployment, group, loop, service, system, trouble
 
 INTERVAL = 30
@@ -125,6 +125,13 @@ def test_loop_that_the_first_replacement_heals_is_never_confirmed(replaced):
 @pytest.mark.parametrize("then", [after_failure(Phase.STARTING, 67), AWAITS_REPLACEMENT], ids=["fails", "is missing"])
 def test_loop_is_confirmed_if_the_first_replacement_does_not_help(then):
     assert confirmations(*FIRST_RESTARTS, (AWAITS_REPLACEMENT, 1), (then, 1)) == [90]
+
+
+def test_loop_does_not_wait_for_a_second_replacement():
+    # Nomad does not restart a task that its driver cannot start, so the first replacement fails after half a minute.
+    replacement = loop(Phase.AWAITING_REPLACEMENT, origin=Origin(created=NOON + 29), last_failure=NOON + 30)
+
+    assert confirmations((RUNS, 1), (service(group(0, 1, troubles=(replacement,))), 2)) == [60]
 
 
 def test_task_that_runs_at_each_read_is_confirmed_by_its_next_crash():
