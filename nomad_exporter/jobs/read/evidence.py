@@ -59,7 +59,8 @@ def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment
         return deployment
     live = [allocation for allocation in allocations if allocation.is_live]
     is_all_new = all(each.version == deployment.version and not (each.is_canary or each.is_unhealthy) for each in live)
-    is_all_healthy = 0 < deployment.wanted <= min(deployment.healthy, len(live))
+    # The deployment's own count can miss an allocation that Nomad has placed after the failure.
+    is_all_healthy = 0 < deployment.wanted <= sum(allocation.is_healthy for allocation in live)
     return replace(deployment, has_caught_up=is_all_new and is_all_healthy)
 
 

@@ -400,6 +400,7 @@ def test_rollback_keeps_the_cause_of_the_failed_version(server, is_canary, event
     ("version", "healthy", "status", "state"),
     [
         (1, 1, {"Healthy": True}, "running"),
+        (1, 0, {"Healthy": True}, "running"),
         (0, 1, {"Healthy": True}, "deployment_failed"),
         (1, 0, {}, "deployment_failed"),
         (1, 1, {"Healthy": False}, "deployment_failed"),

@@ -68,6 +68,8 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     is_outdated: bool
     """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
+    is_healthy: bool
+    """Whether Nomad has marked the allocation as healthy. Until Nomad decides, it is not unhealthy either."""
     is_unhealthy: bool
     is_migrated: bool
     """Whether a drain or ``nomad alloc stop`` has told the allocation to leave its node."""
@@ -205,6 +207,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         version=entry.job_version,
         is_outdated=entry.job_version < context.newest_version,
         is_canary=entry.is_canary,
+        is_healthy=entry.is_healthy is True,
         is_unhealthy=entry.is_unhealthy,
         is_migrated=entry.desired_transition is not None and bool(entry.desired_transition.migrate),
         is_replacement_planned=entry.desired_status == "run" and bool(entry.followup_eval_id),
