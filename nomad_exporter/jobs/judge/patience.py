@@ -96,7 +96,7 @@ def _is_lasting_loop(judged: JudgedJob, read_at: float) -> bool:
 def _last_evidence(loop: Trouble, read_at: float) -> float:
     """Return the latest time at which a loop is known to have gone on.
 
-    A task that runs may have healed. So may a task whose first replacement has not had its try.
+    The loop may be over if the task runs, or if the first replacement of its allocation has yet to start.
     """
     if loop.phase is Phase.RUNNING or _awaits_first_replacement(loop, read_at):
         return loop.last_failure

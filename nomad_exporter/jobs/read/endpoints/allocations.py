@@ -69,7 +69,7 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
     is_healthy: bool
-    """Whether Nomad has marked the allocation as healthy. Until Nomad decides, it is not unhealthy either."""
+    """Whether Nomad has marked the allocation as healthy. This and ``is_unhealthy`` are false until Nomad decides."""
     is_unhealthy: bool
     is_migrated: bool
     """Whether a drain or ``nomad alloc stop`` has told the allocation to leave its node."""
