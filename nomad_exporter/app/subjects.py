@@ -105,8 +105,8 @@ def _read_jobs(
         _options_of(server),
         meta_keys=config.meta_keys,
         is_required=server.agent.cluster in config.required_clusters,
-        eligible_nodes=nodes.eligible_ids if nodes else None,
-        nodes_index=nodes.index if nodes else None,
+        eligible_nodes=nodes.answer.eligible_ids if nodes else None,
+        nodes_age=session.began.since(nodes.requested) if nodes else 0.0,
     )
     return read_jobs(session, options, previous)
 
@@ -134,11 +134,11 @@ def _options_of(server: Snapshot) -> JobOptions:
     )
 
 
-def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Nodes | None:
+def _recent_nodes(find_nodes: FindNodes, server: Snapshot) -> Listing[Nodes, JudgedNodes] | None:
     """Return the nodes in the region of a server, or None if there is no recent list of nodes."""
     region = server.server_region
     nodes = find_nodes(region) if region else None
     # An outdated list lacks the nodes that have joined since, and would hide every failure on them.
     if nodes and server.last_poll_ended and nodes.is_fresh(server.last_poll_ended):
-        return nodes.answer
+        return nodes
     return None

@@ -61,7 +61,7 @@ _DEPLOYMENTS: Mapping[JobState, Kind] = {
 }
 """The states that get a notice although the job is ok."""
 
-_CAUSES_IN_NORMAL_WORK = (None, Cause.UNKNOWN, Cause.STOPPED, Cause.PRESTART_WAITING)
+_CAUSES_IN_NORMAL_WORK = (None, Cause.UNKNOWN, Cause.STOPPED, Cause.PRESTART_WAITING, Cause.PREVIOUS_ALLOCATION)
 
 _UNDER_WAY = (DeploymentStatus.RUNNING, DeploymentStatus.AWAITING_PROMOTION)
 

@@ -255,7 +255,7 @@ class JobServer:
             return json_reply(self.allocations.get(key[1], []))
         if endpoint == "scale":
             return json_reply({"TaskGroups": {"app": self.scales[key]}})
-        groups = [{"Name": "app", "Tasks": self.tasks.get(key[1])}]
+        groups = [{"Name": "app", "Count": self.scales[key]["Desired"], "Tasks": self.tasks.get(key[1])}]
         specification = {"ID": key[1], "Periodic": self.schedules.get(key), "TaskGroups": groups}
         return json_reply({**specification, "Meta": {"password": "hunter2"}})
 

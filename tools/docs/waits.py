@@ -40,7 +40,7 @@ EVIDENCE = (
     Evidence(
         patience.SECOND_READ, [Kind.JOB_DOWN], "Nomad finds no client for a job that is down, or has given it up."
     ),
-    Evidence(patience.SECOND_READ, [Kind.JOB_DEGRADED], "A system job has failed on a node."),
+    Evidence(patience.SECOND_READ, [Kind.JOB_DEGRADED], "A system job is missing on a node."),
     Evidence(patience.SECOND_READ, _FAILED, "A batch job or a run has failed."),
     Evidence(patience.SECOND_READ, _DEPLOYMENT, "A deployment has failed, or counts as [stuck](jobs.md#states)."),
     Evidence(LASTING_SECONDS, _LACKS, "A [service check](checks.md#how-checks-are-judged) keeps failing."),
@@ -57,6 +57,11 @@ EVIDENCE = (
         _LACKS,
         "A service or system job is [crash-looping](jobs.md#crash-loops). So long after its first failure, the task "
         "fails again or still does not run.",
+    ),
+    Evidence(
+        START_PATIENCE[Cause.PREVIOUS_ALLOCATION],
+        [Kind.JOB_DOWN],
+        "All allocations of a task group wait for the end of the allocations that they replace.",
     ),
     Evidence(LAUNCH_GRACE + patience.REPLACEMENT, [Kind.PERIODIC_JOB_OVERDUE], "A periodic job has missed its launch."),
     Evidence(of_nodes.REBOOT_SECONDS, _MISSING, "The servers list a client as down or disconnected."),

@@ -32,7 +32,7 @@ _IS_OF_PROVIDER: Mapping[Provider, str] = {
 
 
 class CheckedAllocation(Struct, frozen=True, kw_only=True, gc=False):
-    """A running allocation that is neither a canary nor about to stop."""
+    """A running allocation that is neither the canary of a service nor about to stop."""
 
     origin: Origin
     job: JobKey
@@ -101,7 +101,6 @@ class _CheckedEntry(AllocationEntry, kw_only=True):
     id: Name = msgspec.field(name="ID")
     namespace: Name
     job_id: Name = msgspec.field(name="JobID")
-    job_type: Name = ""
 
 
 _BODY = Decoder(list[_CheckedEntry])

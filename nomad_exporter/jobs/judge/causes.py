@@ -101,6 +101,11 @@ CAUSES: Mapping[Cause, CauseRow] = {
         "The main tasks start when the prestart task has ended. Read its log to see what it waits for.",
         Look.LOGS,
     ),
+    Cause.PREVIOUS_ALLOCATION: CauseRow(
+        "{task} of the previous allocation has not ended",
+        "The new allocation starts when the previous one has ended. Look there for a poststop task that hangs, or for "
+        "a long shutdown_delay or kill_timeout.",
+    ),
     Cause.TIMED_OUT: CauseRow(
         "an allocation was killed at its max_run_duration",
         "Find out why the work took so long, or raise the max_run_duration.",

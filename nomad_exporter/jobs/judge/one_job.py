@@ -5,6 +5,7 @@ from __future__ import annotations
 from nomad_exporter.jobs.judge.batch import judge_batch
 from nomad_exporter.jobs.judge.checks import with_checks
 from nomad_exporter.jobs.judge.diagnosis import Diagnosis, build_verdict
+from nomad_exporter.jobs.judge.marks import without_old_marks
 from nomad_exporter.jobs.judge.periodic import judge_periodic
 from nomad_exporter.jobs.judge.runs import judge_parameterized
 from nomad_exporter.jobs.judge.services import judge_service
@@ -22,6 +23,9 @@ def judge_job(job: Job, now: float, checks: JobChecks = NO_CHECKS) -> JobVerdict
     # A stopped job keeps its counts, its deployment and its schedule, and can have any status.
     if job.is_stopped:
         return build_verdict(job.key, Diagnosis(JobState.STOPPED), "stopped")
+    if job.is_scaled_to_zero:
+        return build_verdict(job.key, Diagnosis(JobState.SCALED_TO_ZERO), "scaled to 0")
+    job = without_old_marks(job, checks)
     verdict = with_checks(_judge_by_kind(job, now), job, checks)
     if verdict.ok and not job.is_read:
         unread = Diagnosis(JobState.UNREAD)

@@ -23,6 +23,7 @@ from nomad_exporter.jobs.judge.troubles import (
     failed_starts,
     is_replacement_near,
     mention_new_version,
+    mention_restart,
     most_telling,
     next_change,
     troubles_of,
@@ -51,6 +52,11 @@ _NOT_MONITORED: Mapping[JobKind, str] = {
 _SYSTEM_JOB_ADVICE = (
     "Nomad does not reschedule system jobs. If allocations have failed, fix the cause and run the job again. "
     "Otherwise, compare the job's datacenters, node pool and constraints with the clients."
+)
+
+_STOPPED_ADVICE = (
+    "Nomad does not replace a stopped allocation of a system job by itself. Run the job again, or have it evaluated "
+    "(nomad job eval)."
 )
 
 _PROMOTION_ADVICE = "The canaries run, and can take the place of the missing allocations. Check and promote them."
@@ -143,7 +149,7 @@ def _crash_looping(case: _Case) -> Diagnosis | None:
 
 def _broken_deployment(case: _Case) -> Diagnosis | None:
     deployment = case.job.deployment
-    if deployment is None or (deployment.has_caught_up and case.shortage.condition is Condition.OK):
+    if deployment is None or (deployment.has_caught_up and case.shortage.is_being_replaced):
         return None
     if deployment.status is DeploymentStatus.FAILED:
         return _with_cause(case, JobState.DEPLOYMENT_FAILED, _mention_missing_nodes(case.job))
@@ -161,7 +167,8 @@ def _not_starting(case: _Case) -> Diagnosis | None:
     trouble = most_telling(troubles)
     if trouble is None:
         return None
-    return Diagnosis(JobState.NOT_STARTING, describe_trouble(trouble) or "an allocation does not start", trouble)
+    explanation = describe_trouble(trouble) or "an allocation does not start"
+    return Diagnosis(JobState.NOT_STARTING, explanation, trouble).adding(mention_restart(trouble))
 
 
 def _unhealthy(case: _Case) -> Diagnosis | None:
@@ -207,10 +214,12 @@ def _missing_on_node(case: _Case) -> Diagnosis | None:
     if not job.missing_nodes:
         return None
     troubles = troubles_of(job, job.groups)
-    failures = [trouble for trouble in troubles if trouble.phase is Phase.GONE and trouble.cause not in EVICTIONS]
-    trouble = most_telling(failure for failure in failures if failure.origin.node_name in job.missing_nodes)
+    ended = [each for each in troubles if each.phase is Phase.GONE and each.origin.node_name in job.missing_nodes]
+    failure = most_telling(trouble for trouble in ended if trouble.cause not in EVICTIONS)
+    stop = None if failure else most_telling(trouble for trouble in ended if trouble.cause is Cause.STOPPED)
+    trouble = failure or stop
     explanation = join_fragments(_mention_missing_nodes(job), describe_trouble(trouble))
-    return Diagnosis(JobState.MISSING_ON_NODE, explanation, trouble)
+    return Diagnosis(JobState.MISSING_ON_NODE, explanation, trouble, _STOPPED_ADVICE if stop else "")
 
 
 def _partly_running(case: _Case) -> Diagnosis | None:
@@ -319,4 +328,4 @@ def _mention_disconnected(job: Job) -> str:
 def _mention_missing_nodes(job: Job) -> str:
     if not job.missing_nodes:
         return ""
-    return printable(f"failed and missing on {format_list(job.missing_nodes)}")
+    return printable(f"missing on {format_list(job.missing_nodes)}")

@@ -16,7 +16,7 @@ class Condition(StrEnum):
     So is a task group whose running allocations all fail a service check.
     """
     STARTING = "starting"
-    """Such a task group has no running allocation, but an allocation is starting."""
+    """Such a task group has no allocation that runs and passes its checks, but an allocation is starting."""
     DEGRADED = "degraded"
     """Every task group runs, but with fewer allocations than it should, or some of them fail a service check."""
     FAULTY = "faulty"
@@ -170,8 +170,9 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.NOT_STARTING: StateRow(
         _BY_COUNTS,
-        "An allocation has waited too long for its start: one minute for a template, two minutes for a prestart task, "
-        "or five minutes for anything else.",
+        "An allocation has waited too long for its start: one minute for a template, two minutes for a prestart task "
+        "or for the end of the previous allocation, or five minutes for anything else. The state begins at once if a "
+        "restart policy delays the start by more than a minute.",
         "Read the events of the allocation. A download may be slow, or a volume may be in use.",
     ),
     JobState.NOT_RUNNING: StateRow(
@@ -182,7 +183,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.STARTING: StateRow(
         (Condition.STARTING,),
-        "A task group has no running allocation, but an allocation is starting or waits for the restart of a task.",
+        "No allocation of a task group serves yet. Each is starting, waits for the restart of a task, or has not "
+        "passed its checks since its start.",
         "If this lasts, read the events of the allocation. A download may be slow, or a task may keep failing.",
     ),
     JobState.PARTLY_RUNNING: StateRow(
@@ -198,7 +200,7 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.MISSING_ON_NODE: StateRow(
         _DEGRADED,
-        "The allocation of a system job has failed on a node, and was not replaced.",
+        "The allocation of a system job has failed or was stopped on an eligible node, and was not replaced.",
         "Nomad does not reschedule system jobs. Find out why the allocation failed, fix the cause, and run the job "
         "again.",
         SYSTEM_JOB_SEQUEL,
@@ -212,8 +214,8 @@ JOB_STATES: Mapping[JobState, StateRow] = {
     ),
     JobState.UNHEALTHY: StateRow(
         _BY_COUNTS,
-        "Allocations did not become healthy when they started, and no deployment is known. Without read-job, a failed "
-        "deployment looks like this.",
+        "Allocations did not become healthy when they started, nothing shows that they work by now, and no deployment "
+        "is known. Without read-job, a failed deployment looks like this.",
         "A deployment has probably failed. Read the checks and the logs of the unhealthy allocations.",
     ),
     JobState.DEPLOYMENT_STUCK: StateRow(

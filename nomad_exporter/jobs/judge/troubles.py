@@ -15,8 +15,12 @@ from nomad_exporter.jobs.read.evidence import PLANNING_GRACE
 from nomad_exporter.jobs.read.model import DeploymentStatus, Group, Job
 from nomad_exporter.jobs.read.troubles import EVICTIONS, Cause, Phase, Trouble
 
-START_PATIENCE: Mapping[Cause, float] = {Cause.TEMPLATE_WAITING: 60.0, Cause.PRESTART_WAITING: 120.0}
-"""For how many seconds an allocation may wait for a template or a prestart task before it counts as not starting."""
+START_PATIENCE: Mapping[Cause, float] = {
+    Cause.TEMPLATE_WAITING: 60.0,
+    Cause.PRESTART_WAITING: 120.0,
+    Cause.PREVIOUS_ALLOCATION: 120.0,
+}
+"""For how many seconds an allocation may wait for one of these causes before it counts as not starting."""
 
 DEFAULT_START_PATIENCE = DEFAULT_HEALTHY_DEADLINE
 """For how many seconds an allocation may wait for anything else."""
@@ -54,7 +58,15 @@ def diagnose_loops(loops: list[Trouble]) -> Diagnosis:
     trouble = min(loops, key=lambda loop: (loop.cause is Cause.UNKNOWN, loop.group, loop.task, loop.cause))
     subject = "crash loop of a canary" if trouble.is_canary else "crash loop"
     cause = describe_trouble(trouble)
-    return Diagnosis(JobState.CRASH_LOOPING, f"{subject}: {cause}" if cause else subject, trouble)
+    diagnosis = Diagnosis(JobState.CRASH_LOOPING, f"{subject}: {cause}" if cause else subject, trouble)
+    return diagnosis.adding(mention_restart(trouble))
+
+
+def mention_restart(trouble: Trouble) -> str:
+    """Say until when Nomad has postponed the restart of a task, if it has."""
+    if not trouble.postponed_until:
+        return ""
+    return f"the restart policy delays the next start until {format_time(trouble.postponed_until)}"
 
 
 def failed_starts(job: Job, now: float) -> list[Trouble]:
@@ -88,6 +100,8 @@ def next_change(job: Job, now: float) -> float:
 def _start_expected_by(trouble: Trouble) -> float:
     if trouble.phase is not Phase.STARTING:
         return math.inf
+    if trouble.postponed_until:
+        return trouble.last_change
     return trouble.last_change + START_PATIENCE.get(trouble.cause, DEFAULT_START_PATIENCE)
 
 

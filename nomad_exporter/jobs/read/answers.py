@@ -5,10 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from nomad_exporter.jobs.read.details import RegionDetails
+from nomad_exporter.jobs.read.endpoints.allocations import Allocation
 from nomad_exporter.jobs.read.endpoints.job_list import JobList, ListedJob
-from nomad_exporter.jobs.read.evidence import needs_lifecycles
+from nomad_exporter.jobs.read.evidence import needs_specification
+from nomad_exporter.jobs.read.model import JobKind
 from nomad_exporter.jobs.read.run_lists import RunLists
 from nomad_exporter.jobs.read.topics import JobFacts, to_examine
+
+_NODES_LAG = 5.0
+"""By how many seconds the list of nodes may be older than it seems, because servers and their clocks differ."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +26,8 @@ class Answers:
     facts: JobFacts
     eligible_nodes: frozenset[str] | None
     """The IDs of the nodes that can get allocations. None if the nodes are not known."""
-    nodes_index: int | None
+    nodes_read: float
+    """The Unix time at which the list of nodes was requested."""
 
     def differs_from(self, old: Answers) -> bool:
         """Return whether any job may have changed since the previous read."""
@@ -35,7 +41,18 @@ class Answers:
             or self.details.restless.is_current != old.details.restless.is_current
             or self.details.placement_reasons != old.details.placement_reasons
             or self.details.access.keys() != old.details.access.keys()
+            or old.awaits_nodes
         )
+
+    def may_hide_drain(self, allocation: Allocation) -> bool:
+        """Return whether the list of nodes may be older than a drain that has stopped an allocation."""
+        return allocation.is_migrated and self.nodes_read < allocation.changed + _NODES_LAG
+
+    @property
+    def awaits_nodes(self) -> bool:
+        """Whether the next list of nodes can change the verdict about a system job, even if no node changes."""
+        jobs = (job for job in self.facts.examined if job.kind is JobKind.SYSTEM)
+        return any(self.may_hide_drain(each) for job in jobs for each in self.facts.allocations.last_known(job) or ())
 
     def has_evidence(self, job: ListedJob) -> bool:
         """Return whether the allocations that the verdict about a job needs were read since the job last changed."""
@@ -47,4 +64,4 @@ class Answers:
         allocations = self.facts.allocations.of(job)
         if allocations is None:
             return False
-        return not needs_lifecycles(allocations) or self.facts.specifications.of(job) is not None
+        return not needs_specification(allocations) or self.facts.specifications.of(job) is not None

@@ -56,6 +56,7 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
         type=listed.type,
         status=listed.status,
         is_stopped=listed.is_stopped,
+        is_scaled_to_zero=_is_scaled_to_zero(listed, answers),
         submitted=0.0 if listed.spec_index == listed.create_index else listed.submitted,
         has_failures=listed.has_failures,
         node_pool=listed.node_pool,
@@ -73,6 +74,13 @@ def _assemble_job(listed: ListedJob, answers: Answers, before: Memory, now: floa
             return _with_scheduled_runs(job, listed, answers, _earlier(listed, answers, before), now)
         case JobKind.PARAMETERIZED:
             return _with_dispatched_runs(job, listed, answers, _earlier(listed, answers, before))
+
+
+def _is_scaled_to_zero(listed: ListedJob, answers: Answers) -> bool:
+    if listed.kind in (JobKind.SERVICE, JobKind.SYSTEM):
+        return False
+    specification = answers.facts.schedules.of(listed) or answers.facts.specifications.of(listed)
+    return specification is not None and specification.is_scaled_to_zero
 
 
 def _with_counts(job: Job, listed: ListedJob, answers: Answers) -> Job:

@@ -42,19 +42,23 @@ class FailingCheck(Struct, frozen=True, kw_only=True, gc=False):
 
 
 class GroupChecks(Struct, frozen=True, kw_only=True, gc=False):
-    """How many running allocations of a task group have which result. Canaries do not count."""
+    """How many running allocations of a task group have which result. Canaries of services do not count."""
 
     name: str
     allocations: int
     passing: int = 0
+    starting: int = 0
+    """The allocations that start or restart, and do not pass their checks yet."""
     failing: int = 0
     """An allocation that was failing when it was last seen counts here, even while it is ``unknown``."""
     warning: int = 0
     """The ``failing`` allocations that have only Consul's status ``warning``, with which they still get requests."""
     unknown: int = 0
+    recovered: int = 0
+    """The allocations that Nomad has marked as unhealthy, but whose checks were seen passing since."""
     oldest_failure: FailingCheck | None = None
     was_healthy: bool = True
-    """Whether Nomad has ever judged one of the ``failing`` allocations as healthy."""
+    """Whether one of the ``failing`` allocations was once judged as healthy, or has ``recovered``."""
     is_confirmed: bool = False
     """Whether a check has failed for long enough to notify somebody."""
 

@@ -21,9 +21,11 @@ PLANNING_GRACE = 30.0
 _STATUS_CAUSES: Mapping[str, Cause] = {"lost": Cause.NODE_LOST, "unknown": Cause.NODE_DISCONNECTED}
 
 
-def needs_lifecycles(allocations: Allocations) -> bool:
+def needs_specification(allocations: Allocations) -> bool:
     """Return whether only the job's specification can tell if an allocation works. A poststop task is pending, too."""
-    running = (allocation for allocation in allocations if allocation.is_live and allocation.status == "running")
+    running = [allocation for allocation in allocations if allocation.is_live and allocation.status == "running"]
+    if any(allocation.is_unhealthy and not allocation.is_canary for allocation in running):
+        return True
     several_tasks = (task for allocation in running if len(allocation.tasks) > 1 for task in allocation.tasks)
     return any(task.state == "pending" or _is_looping(task) for task in several_tasks)
 
@@ -37,6 +39,7 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
     troubles = []
     stalled = 0
     canaries = 0
+    recovered = 0
     for allocation in allocations:
         trouble = trouble_of(allocation, specification)
         if trouble:
@@ -46,6 +49,9 @@ def with_evidence(group: Group, allocations: Sequence[Allocation], specification
         is_stalled = trouble is not None and trouble.phase is Phase.STARTING
         stalled += is_stalled and not allocation.is_canary
         canaries += allocation.is_canary and not is_stalled
+        recovered += allocation.is_unhealthy and not allocation.is_canary and not is_stalled
+    if specification and group.name in specification.judged_by_tasks:
+        group = replace(group, recovered=recovered)
     running = None if group.running is None else max(0, group.running - stalled)
     starting = group.starting + stalled
     return replace(group, running=running, starting=starting, canaries=canaries, troubles=tuple(troubles))
@@ -58,10 +64,12 @@ def with_outcome(deployment: Deployment, allocations: Allocations) -> Deployment
     if deployment.status is not DeploymentStatus.FAILED:
         return deployment
     live = [allocation for allocation in allocations if allocation.is_live]
-    is_all_new = all(each.version == deployment.version and not (each.is_canary or each.is_unhealthy) for each in live)
+    is_all_new = all(each.version == deployment.version and not each.is_canary for each in live)
     # The deployment's own count can miss an allocation that Nomad has placed after the failure.
-    is_all_healthy = 0 < deployment.wanted <= sum(allocation.is_healthy for allocation in live)
-    return replace(deployment, has_caught_up=is_all_new and is_all_healthy)
+    judged = sum(allocation.is_healthy or allocation.is_unhealthy for allocation in live)
+    if not is_all_new or not 0 < deployment.wanted <= judged:
+        return deployment
+    return replace(deployment, is_rolled_out=True, has_caught_up=not any(each.is_unhealthy for each in live))
 
 
 def _why_version_failed(version: int, allocations: Allocations) -> Trouble | None:
@@ -156,6 +164,8 @@ def _of_live_allocation(allocation: Allocation, specification: Specification | N
         began=allocation.origin.created,
         last_change=last_step,
     )
+    if blocker := allocation.blocker:
+        return replace(trouble, cause=Cause.PREVIOUS_ALLOCATION, task=blocker.task, origin=blocker.origin)
     for task in allocation.tasks:
         if task.waits_for and is_stalled:
             return replace(trouble, cause=Cause.TEMPLATE_WAITING, task=task.name, detail=task.waits_for)
@@ -234,4 +244,5 @@ def _with_failures(
         began=began,
         last_failure=min(last_failure, allocation.changed),  # The client's clock may be ahead.
         loop_until=loop_until,
+        postponed_until=task.postponed_until if trouble.phase is Phase.STARTING and is_vital(task) else 0.0,
     )

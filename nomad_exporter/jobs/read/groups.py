@@ -57,13 +57,16 @@ def batch_groups(owners: Iterable[ListedJob], answers: Answers) -> tuple[Group, 
 
 
 def missing_nodes(job: ListedJob, answers: Answers) -> tuple[str, ...]:
-    """Return the names of the nodes on which the allocation of a system job has failed and was not replaced."""
+    """Return the names of the nodes on which the allocation of a system job has ended and was not replaced."""
     names = {}
     for allocation in answers.facts.allocations.last_known(job) or ():
-        # What has failed in an older version may no longer be wanted, for example because of a new constraint.
-        is_wanted = allocation.desired_status == "run" and not allocation.is_outdated
-        # A failed allocation stays as it is when its node is drained or removed.
-        if allocation.status == "failed" and is_wanted and _is_eligible(allocation, answers):
+        # What has ended in an older version may no longer be wanted, for example because of a new constraint.
+        if allocation.is_outdated:
+            continue
+        has_failed = allocation.status == "failed" and allocation.desired_status == "run"
+        was_stopped = allocation.is_migrated and not allocation.is_live
+        # Only the node shows whether a drain has made the allocation needless.
+        if (has_failed or was_stopped) and _is_eligible(allocation, answers):
             names[allocation.origin.node_id] = allocation.origin.node_name
     return tuple(sorted(names.values()))
 
@@ -72,15 +75,34 @@ def _counted_group(job: ListedJob, name: str, counts: GroupScale, answers: Answe
     group = _from_summary(job, name, answers)
     group = replace(group, wanted=counts.desired, running=counts.running, unhealthy=counts.unhealthy)
     if job.kind is JobKind.SYSTEM:
-        group = replace(
-            group,
-            # The count of a system job is for each node, and only the scheduler knows the number of suitable nodes.
-            wanted=0 if counts.desired == 0 else None,
-            # Each starting allocation of a system job is a missing one, so a summary that has drifted must not count.
-            starting=min(group.starting, max(0, counts.placed - counts.running)),
-            is_drained=counts.placed == 0 and _was_drained(job, group, answers),
-        )
+        group = _of_system_job(job, group, counts, answers)
     return _with_allocations(group, job, answers)
+
+
+def _of_system_job(job: ListedJob, group: Group, counts: GroupScale, answers: Answers) -> Group:
+    allocations = _of_group(answers.facts.allocations.last_known(job) or (), group)
+    if any(allocation.awaits_promotion for allocation in allocations):
+        counts = _with_canaries(counts, allocations)
+        # Nomad also counts the allocations as queued whose update only waits for the promotion.
+        group = replace(group, queued=group.queued if group.placement_reason else 0)
+    return replace(
+        group,
+        # The count of a system job is for each node, and only the scheduler knows the number of suitable nodes.
+        wanted=0 if counts.desired == 0 else None,
+        running=counts.running,
+        unhealthy=counts.unhealthy,
+        # Each starting allocation of a system job is a missing one, so a summary that has drifted must not count.
+        starting=min(group.starting, max(0, counts.placed - counts.running)),
+        is_drained=counts.placed == 0 and _was_drained(job, group, answers),
+    )
+
+
+def _with_canaries(counts: GroupScale, allocations: Sequence[Allocation]) -> GroupScale:
+    """Return the counts of a system job together with its canaries, each of which has replaced an allocation."""
+    live = [allocation for allocation in allocations if allocation.is_live]
+    running = sum(allocation.status == "running" for allocation in live)
+    unhealthy = sum(allocation.is_unhealthy for allocation in live)
+    return replace(counts, placed=len(live), running=running, unhealthy=unhealthy)
 
 
 def _was_drained(job: ListedJob, group: Group, answers: Answers) -> bool:
@@ -101,10 +123,7 @@ def _is_eligible(allocation: Allocation, answers: Answers) -> bool:
     """
     if answers.eligible_nodes is None:
         return not allocation.is_migrated
-    # The list of nodes may have been read before the drain began.
-    if allocation.is_migrated and answers.nodes_index is not None and answers.nodes_index < allocation.modify_index:
-        return False
-    return allocation.origin.node_id in answers.eligible_nodes
+    return allocation.origin.node_id in answers.eligible_nodes and not answers.may_hide_drain(allocation)
 
 
 def _with_allocations(group: Group, owner: ListedJob, answers: Answers) -> Group:

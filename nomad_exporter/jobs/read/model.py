@@ -73,9 +73,9 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     wanted: int | None = None
     """The group's count, even if the job is stopped. A system job has one only if it is scaled to 0."""
     running: int | None = None
-    """The allocations whose main tasks and sidecars run, without canaries. None if the counts were not read."""
+    """The allocations whose main tasks and sidecars run, without ``canaries``. None if the counts were not read."""
     canaries: int = 0
-    """The canaries whose main tasks and sidecars run."""
+    """The canaries whose main tasks and sidecars run. Those of a system job count as ordinary allocations instead."""
     starting: int = 0
     """The allocations that have a client and do not run yet, or that wait for the restart of a task."""
     queued: int = 0
@@ -84,6 +84,8 @@ class Group(Struct, frozen=True, kw_only=True, gc=False):
     """The allocations on disconnected clients. They may still run."""
     unhealthy: int = 0
     """The live allocations that did not become healthy when they started. Later failures of checks do not count."""
+    recovered: int = 0
+    """The ``unhealthy`` allocations whose tasks run by now, if nothing but the tasks decides the group's health."""
     placement_reason: PlacementReason | None = None
     """Why allocations are queued. None if none are queued, or if the reason was not read."""
     drivers: tuple[str, ...] = ()
@@ -124,8 +126,10 @@ class Deployment(Struct, frozen=True, kw_only=True, gc=False):
     """The longest ``progress_deadline`` of its groups, in seconds. 0 if the job has switched the deadline off."""
     trouble: Trouble | None = None
     """Why a version that was rolled back has failed, if its allocations show that."""
+    is_rolled_out: bool = False
+    """Whether the deployment has failed, but all allocations now have its version, and Nomad has judged them."""
     has_caught_up: bool = False
-    """Whether the deployment has failed, but all allocations now have its version and have become healthy."""
+    """Whether it ``is_rolled_out``, and all these allocations have become healthy."""
 
 
 class Outcome(StrEnum):
@@ -205,6 +209,8 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     status: str
     """Nomad's status: ``pending``, ``running`` or ``dead``."""
     is_stopped: bool = False
+    is_scaled_to_zero: bool = False
+    """Whether a batch job, or a job with runs, has the count 0 in every task group. Other jobs have ``wanted``."""
     submitted: float = 0.0
     """When the newest version was submitted, if that is not the job's first version. Otherwise 0."""
     has_failures: bool = False
@@ -222,7 +228,7 @@ class Job(Struct, frozen=True, kw_only=True, gc=False):
     """Whether the facts that need ``read-job`` were read. If not, a ``deployment`` of None means nothing."""
     deployment: Deployment | None = None
     missing_nodes: tuple[str, ...] | None = None
-    """The names of the nodes on which the allocation of a system job has failed and was not replaced."""
+    """The names of the nodes on which the allocation of a system job has ended and was not replaced."""
     ending: Ending | None = None
     """How a batch job has ended. None while it has not ended."""
     runs: Runs | None = None

@@ -21,8 +21,8 @@ class JobOptions:
     """If set, jobs in other namespaces are only listed, and count as not read."""
     eligible_nodes: frozenset[str] | None = None
     """The IDs of the nodes on which Nomad places allocations, if they are known. No job is missing on another node."""
-    nodes_index: int | None = None
-    """The Raft index of the list of nodes that has shown the ``eligible_nodes``."""
+    nodes_age: float = 0.0
+    """How many seconds ago the list of nodes was requested that has shown the ``eligible_nodes``."""
     allows_stale: bool = True
     """Whether the server may answer from its own copy of the state. Otherwise it asks its leader."""
     has_jobs_token: bool = False

@@ -133,7 +133,8 @@ def _read_rest(
     is_at_rest = before is not None and _is_at_rest(run_lists, details, before)
     earlier_facts = before.facts if before else JobFacts()
     facts = read_job_facts(session, selected, run_lists, details, earlier_facts, is_at_rest=is_at_rest)
-    return Answers(job_list, run_lists, details, facts, options.eligible_nodes, options.nodes_index)
+    nodes_read = session.began.wall - options.nodes_age
+    return Answers(job_list, run_lists, details, facts, options.eligible_nodes, nodes_read)
 
 
 def _is_at_rest(run_lists: RunLists, details: RegionDetails, before: Answers) -> bool:

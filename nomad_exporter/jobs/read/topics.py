@@ -11,7 +11,7 @@ from nomad_exporter.jobs.read.endpoints.allocations import Allocations, allocati
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.endpoints.scale import Scale, scale_request
 from nomad_exporter.jobs.read.endpoints.specification import Specification, specification_request
-from nomad_exporter.jobs.read.evidence import needs_lifecycles
+from nomad_exporter.jobs.read.evidence import needs_specification
 from nomad_exporter.jobs.read.facts import NO_FACTS, Facts, Topic, read_missing_facts, refresh_facts
 from nomad_exporter.jobs.read.model import JobKind, PlacementReason
 from nomad_exporter.jobs.read.outcomes import has_mixed_results, launch_time
@@ -45,7 +45,7 @@ class JobFacts:
     """The specifications of periodic jobs."""
     allocations: Facts[Allocations] = NO_FACTS
     specifications: Facts[Specification] = NO_FACTS
-    """The specifications of the jobs and runs for which the lifecycles or the drivers of the tasks are needed."""
+    """The specifications of the jobs and runs whose allocations alone allow no verdict."""
     examined: Sequence[ListedJob] = ()
     """The jobs and runs whose allocations were needed."""
 
@@ -84,7 +84,7 @@ def _are_allocations_unsettled(job: ListedJob, allocations: Allocations, seconds
         return False
     for allocation in allocations:
         # A pending allocation may get an event that explains it, and a canary may get its health.
-        if allocation.is_live and (allocation.status == "pending" or allocation.is_canary):
+        if allocation.is_live and (allocation.status == "pending" or allocation.awaits_promotion):
             return True
         if allocation.status == "failed" and not allocation.is_replacement_planned and seconds < PLANNING_SECONDS:
             return True
@@ -142,8 +142,9 @@ def read_job_facts(
 
     without_driver = {key for (key, _), reason in details.placement_reasons.items() if reason is PlacementReason.DRIVER}
     specified = [
-        job for job in examined if job.key in without_driver or needs_lifecycles(allocations.last_known(job) or ())
+        job for job in examined if job.key in without_driver or needs_specification(allocations.last_known(job) or ())
     ]
+    specified += filter(_may_be_scaled_to_zero, detailed)
     specifications = read_missing_facts(session, _SPECIFICATIONS, specified, previous.specifications)
 
     # Refreshes come last, so that no job stays unread in a busy region.
@@ -154,6 +155,13 @@ def read_job_facts(
         specifications=refresh_facts(session, _SPECIFICATIONS, specified, specifications),
         examined=examined,
     )
+
+
+def _may_be_scaled_to_zero(job: ListedJob) -> bool:
+    """Return whether a batch job that has ended, or a parameterized job, was changed after its first version."""
+    if job.spec_index == job.create_index:
+        return False
+    return job.kind is JobKind.PARAMETERIZED or (job.kind is JobKind.BATCH and job.has_ended)
 
 
 def to_examine(job: ListedJob, run_lists: RunLists, details: RegionDetails, scale: Scale | None) -> Iterator[ListedJob]:
@@ -172,6 +180,9 @@ def _shows_trouble(job: ListedJob, details: RegionDetails) -> bool:
     """Return whether an allocation does not run or has ever failed. Only the allocations show if that is over."""
     for summary in job.summaries.values():
         if summary.starting > 0 or summary.queued > 0 or summary.unknown > 0 or summary.failed > 0 or summary.lost > 0:
+            return True
+        # Nomad does not replace the allocation of a system job that somebody has stopped.
+        if summary.complete > 0 and job.kind is JobKind.SYSTEM:
             return True
     return job.key in details.restless.marks
 

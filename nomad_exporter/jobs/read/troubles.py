@@ -27,6 +27,7 @@ class Cause(StrEnum):
     TEMPLATE_ERROR = "template_error"
     TEMPLATE_WAITING = "template_waiting"
     PRESTART_WAITING = "prestart_waiting"
+    PREVIOUS_ALLOCATION = "previous_allocation"
 
     TIMED_OUT = "timed_out"
     PREEMPTED = "preempted"
@@ -100,6 +101,13 @@ class Trouble(Struct, frozen=True, kw_only=True, gc=False):
     """When a task last failed. 0 if the trouble is no failure of a task."""
     loop_until: float = 0.0
     """Until when the task counts as crash-looping: infinity while it does not run, and 0 if there is no loop."""
+    postponed_until: float = 0.0
+    """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
+
+    @property
+    def is_held_back(self) -> bool:
+        """Whether Nomad does not even try to start the allocation at present."""
+        return self.cause is Cause.PREVIOUS_ALLOCATION or self.postponed_until > 0
 
     @property
     def costs_an_allocation(self) -> bool:

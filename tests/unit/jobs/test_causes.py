@@ -288,11 +288,9 @@ def test_system_job_that_has_failed_on_one_node_is_not_drained_with_another(serv
 
 def test_system_job_is_drained_although_the_list_of_nodes_is_older_than_the_drain(server):
     server.put("logs", Type="system", summary={"Complete": 1})
-    server.allocations["logs"] = [
-        allocation("complete", desired="stop", DesiredTransition={"Migrate": True}, ModifyIndex=8)
-    ]
+    server.allocations["logs"] = [allocation("complete", desired="stop", DesiredTransition={"Migrate": True})]
 
-    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_index=7).state == "drained"
+    assert verdict_of(server, "logs", eligible_nodes=frozenset({"id-c1"}), nodes_age=31).state == "drained"
 
 
 @pytest.mark.parametrize(

@@ -79,7 +79,8 @@ class JobReader:
         nodes = read_node_list(session, None)
         if isinstance(nodes, Failure):
             return jobs
-        options = replace(self._options(agent), eligible_nodes=nodes.eligible_ids, nodes_index=nodes.index)
+        age = self.clock().since(session.began)
+        options = replace(self._options(agent), eligible_nodes=nodes.eligible_ids, nodes_age=age)
         outcome = self._read_all(agent, options, jobs, deadline)
         return outcome if isinstance(outcome, Jobs) else jobs
 
@@ -132,4 +133,4 @@ def _depends_on_nodes(job: Job) -> bool:
     """Return whether a system job has allocations that have ended, and that count only if their nodes are eligible."""
     if job.kind is not JobKind.SYSTEM:
         return False
-    return bool(job.missing_nodes) or any(group.troubles and not group.running for group in job.groups)
+    return bool(job.missing_nodes) or any(group.troubles for group in job.groups)

@@ -53,13 +53,19 @@ class AllocationEntry(Struct, gc=False, kw_only=True, rename="pascal"):
     node_id: Name = msgspec.field(name="NodeID", default="")
     node_name: Name = ""
     deployment_status: _DeploymentStatus | None = None
+    job_type: Name = ""
     job_version: Count = 0
     create_time: Nanoseconds = 0
     modify_time: Nanoseconds = 0
 
     @property
-    def is_canary(self) -> bool:
+    def awaits_promotion(self) -> bool:
         return self.deployment_status is not None and self.deployment_status.canary
+
+    @property
+    def is_canary(self) -> bool:
+        """Whether the allocation runs beside the old version. The canary of a system job replaces it instead."""
+        return self.awaits_promotion and self.job_type != "system"
 
     @property
     def is_healthy(self) -> bool | None:

@@ -26,6 +26,7 @@ from nomad_exporter.jobs.read.endpoints.task_events import (
     Past,
     TaskEvent,
     missing_dependency,
+    postponed_restart,
     read_history,
     was_killed,
 )
@@ -53,6 +54,15 @@ class Task(Struct, frozen=True, kw_only=True, gc=False):
     """When the task last started or ended. 0 if it has done neither."""
     waits_for: str = ""
     """The kind of thing for which a template waits."""
+    postponed_until: float = 0.0
+    """When Nomad will restart the task, if its restart policy makes it wait long. Otherwise 0."""
+
+
+class Blocker(NamedTuple):
+    """An allocation that was told to stop, and a task that still runs in it."""
+
+    origin: Origin
+    task: str
 
 
 class Allocation(Struct, frozen=True, kw_only=True, gc=False):
@@ -68,6 +78,9 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     is_outdated: bool
     """Whether the job has allocations of a newer version, other than canaries."""
     is_canary: bool
+    """Whether the allocation is the canary of a service, which runs beside the old version."""
+    awaits_promotion: bool = False
+    """Whether it is the canary of a service or a system job. The counts of ``/scale`` leave out both."""
     is_healthy: bool
     """Whether Nomad has marked the allocation as healthy. This and ``is_unhealthy`` are false until Nomad decides."""
     is_unhealthy: bool
@@ -79,10 +92,11 @@ class Allocation(Struct, frozen=True, kw_only=True, gc=False):
     has_timed_out: bool
     """Whether the allocation was killed at its ``max_run_duration``."""
     changed: float
-    modify_index: int
     tasks: tuple[Task, ...]
     unhealthy_predecessor: Allocation | None = None
     """The newest earlier allocation in the same place that did not become healthy. It can explain a rollback."""
+    blocker: Blocker | None = None
+    """The earlier allocation in the same place for whose end this allocation waits."""
 
     @property
     def is_live(self) -> bool:
@@ -123,7 +137,6 @@ class _EntryWithTasks(AllocationEntry, kw_only=True):
     followup_eval_id: str = msgspec.field(name="FollowupEvalID", default="")
     task_states: dict[Name, _TaskState] | None = None
     create_index: int = 0
-    modify_index: int = 0
 
     @property
     def is_unhealthy(self) -> bool:
@@ -148,7 +161,7 @@ def _decode(job: ListedJob, reply: Reply) -> Allocations:
     # The list of a namespace also has the allocations of a purged job with the same ID, whose versions may be higher.
     entries = [entry for entry in _BODY.decode(reply.body) if entry.create_index >= job.create_index]
     entries.sort(key=lambda entry: entry.create_index)
-    newest_version = max((entry.job_version for entry in entries if not entry.is_canary), default=0)
+    newest_version = max((entry.job_version for entry in entries if not entry.awaits_promotion), default=0)
     is_on_each_node = job.type in ("system", "sysbatch")
     by_place: dict[tuple[str, str, bool], list[_EntryWithTasks]] = {}
     for entry in entries:
@@ -165,18 +178,30 @@ def _current(chain: Sequence[_EntryWithTasks], context: _Context) -> Iterator[Al
     failed_tasks: Mapping[str, FailureStreak] = {}
     previous_version = None
     unhealthy = None
+    blocker = None
     for entry in chain:
         # A new version may be the fix, so it starts without a past.
         inherited: Mapping[str, FailureStreak] = failed_tasks if entry.job_version == previous_version else {}
         allocation = _allocation(entry, inherited, context)
         if allocation.is_live or entry is last:
-            yield replace(allocation, unhealthy_predecessor=unhealthy)
+            # A client reports no task of a replacement until the previous allocation has ended.
+            is_untouched = entry.client_status == "pending" and not entry.task_states
+            yield replace(allocation, unhealthy_predecessor=unhealthy, blocker=blocker if is_untouched else None)
+        blocker = _as_blocker(allocation) or blocker
         if allocation.is_unhealthy:
             unhealthy = allocation
         previous_version = entry.job_version
         failed_tasks = {}
         if allocation.status == "failed":
             failed_tasks = {task.name: task.streak for task in allocation.tasks if task.streak}
+
+
+def _as_blocker(allocation: Allocation) -> Blocker | None:
+    if allocation.desired_status == "run" or allocation.status not in ("pending", "running"):
+        return None
+    # During its shutdown_delay, a task is pending, like a poststop task that has not had its turn.
+    task = next((task for task in allocation.tasks if task.state != "dead" and task.last_step), None)
+    return Blocker(allocation.origin, task.name) if task else None
 
 
 def _last(chain: Sequence[_EntryWithTasks]) -> _EntryWithTasks:
@@ -207,6 +232,7 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         version=entry.job_version,
         is_outdated=entry.job_version < context.newest_version,
         is_canary=entry.is_canary,
+        awaits_promotion=entry.awaits_promotion,
         is_healthy=entry.is_healthy is True,
         is_unhealthy=entry.is_unhealthy,
         is_migrated=entry.desired_transition is not None and bool(entry.desired_transition.migrate),
@@ -214,7 +240,6 @@ def _allocation(entry: _EntryWithTasks, inherited: Mapping[str, FailureStreak], 
         has_finished=_has_finished(entry),
         has_timed_out=entry.has_timed_out,
         changed=changed,
-        modify_index=entry.modify_index,
         tasks=tuple(tasks),
     )
 
@@ -239,4 +264,11 @@ def _task(name: str, state: _TaskState, past: Past, entry: _EntryWithTasks) -> T
     if has_ended_well and not is_stopped_canary:
         streak = None
     waits_for = missing_dependency(events) if state.state == "pending" or is_stopped_canary else ""
-    return Task(name=name, state=state.state, streak=streak, last_step=last_step, waits_for=waits_for)
+    return Task(
+        name=name,
+        state=state.state,
+        streak=streak,
+        last_step=last_step,
+        waits_for=waits_for,
+        postponed_until=postponed_restart(events),
+    )

@@ -146,10 +146,15 @@ def _decode(namespaces: frozenset[str], previous: Deployments, now: float, reply
     entries.sort(key=lambda entry: entry.create_index)
     failed_entries = [entry for entry in entries if entry.status == "failed"]
     failures = _newest_by_job(failed_entries, previous.failures, now)
-    unexpired = {key: old for key, old in previous.failures.items() if now < _expiry(old)}
+    by_job = _newest_by_job(entries, previous.by_job, now)
+    unexpired = {
+        key: old
+        for key, old in previous.failures.items()
+        if now < _expiry(old) and not _is_retried(old, by_job.get(key))
+    }
     remembered = _newer_than(failures, unexpired)
     return Deployments(
-        by_job=_newest_by_job(entries, previous.by_job, now),
+        by_job=by_job,
         failures={**failures, **remembered},
         valid_until=min(map(_expiry, remembered.values()), default=math.inf),
         index=decode_index(reply),
@@ -170,6 +175,13 @@ def _newer_than(
     """Return the ``known`` failures of the jobs that have no ``listed`` failure, or only one that came earlier."""
     # After a snapshot restore, an older deployment can fail later, so the order of creation does not decide.
     return {key: old for key, old in known.items() if key not in listed or listed[key].modify_index < old.modify_index}
+
+
+def _is_retried(failure: ListedDeployment, newest: ListedDeployment | None) -> bool:
+    """Return whether Nomad deploys the version of a failed deployment again, as it does once it has collected it."""
+    if newest is None:
+        return False
+    return newest.job_spec_index == failure.job_spec_index and newest.create_index > failure.create_index
 
 
 def _expiry(failure: ListedDeployment) -> float:

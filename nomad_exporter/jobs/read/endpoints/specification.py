@@ -1,4 +1,4 @@
-"""``/v1/job/ID``: the specification of a job, of which only the schedule, lifecycles and drivers are decoded."""
+"""``/v1/job/ID``: the specification of a job, of which only a few facts without secrets are decoded."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.json import Decoder
 
 from nomad_exporter.base.text import printable
-from nomad_exporter.jobs.read.endpoints.fields import Name, job_path, shown
+from nomad_exporter.jobs.read.endpoints.fields import Count, Name, job_path, shown
 from nomad_exporter.jobs.read.endpoints.job_list import ListedJob
 from nomad_exporter.jobs.read.model import Capability, Schedule
 from nomad_exporter.jobs.read.session import JobRequest
@@ -44,6 +44,9 @@ class Specification(Struct, frozen=True, gc=False):
     """The lifecycle by the name of the task group and the name of the task."""
     drivers: Mapping[str, tuple[str, ...]]
     """The sorted drivers of the tasks, by the name of the task group."""
+    judged_by_tasks: frozenset[str] = frozenset()
+    """The task groups whose health depends on nothing but their tasks: on no check, and on no operator."""
+    is_scaled_to_zero: bool = False
 
 
 _UNKNOWN_SCHEDULE = Schedule(crons=())
@@ -64,15 +67,31 @@ class _Hook(Struct, rename="pascal"):
     sidecar: bool = False
 
 
+class _Check(Struct):
+    """A check, of which only the existence matters here."""
+
+
+class _CheckedService(Struct, rename="pascal"):
+    checks: list[_Check] | None = None
+
+
+class _Update(Struct, rename="pascal"):
+    health_check: Name = ""
+
+
 class _Task(Struct, rename="pascal"):
     name: Name = ""
     driver: Name = ""
     lifecycle: _Hook | None = None
+    services: list[_CheckedService] | None = None
 
 
 class _Group(Struct, rename="pascal"):
     name: Name = ""
+    count: Count = 1
     tasks: list[_Task] | None = None
+    services: list[_CheckedService] | None = None
+    update: _Update | None = None
 
 
 class _SpecificationBody(Struct, rename="pascal"):
@@ -99,12 +118,25 @@ def _decode(job_id: str, reply: Reply) -> Specification:
     body = _BODY.decode(reply.body)
     if body.id != job_id:
         return _UNKNOWN
-    lifecycles = {
-        shown(group.name): {shown(task.name): _lifecycle(task.lifecycle) for task in group.tasks or ()}
-        for group in body.task_groups or ()
-    }
-    drivers = {shown(group.name): _drivers(group) for group in body.task_groups or ()}
-    return Specification(_schedule(body.periodic), lifecycles, drivers)
+    groups = {shown(group.name): group for group in body.task_groups or ()}
+    return Specification(
+        schedule=_schedule(body.periodic),
+        lifecycles={name: _lifecycles(group) for name, group in groups.items()},
+        drivers={name: _drivers(group) for name, group in groups.items()},
+        judged_by_tasks=frozenset(name for name, group in groups.items() if _is_judged_by_tasks(group)),
+        is_scaled_to_zero={group.count for group in groups.values()} == {0},
+    )
+
+
+def _is_judged_by_tasks(group: _Group) -> bool:
+    if group.update and group.update.health_check == "manual":
+        return False
+    of_tasks = (service for task in group.tasks or () for service in task.services or ())
+    return not any(service.checks for service in (*(group.services or ()), *of_tasks))
+
+
+def _lifecycles(group: _Group) -> Mapping[str, Lifecycle]:
+    return {shown(task.name): _lifecycle(task.lifecycle) for task in group.tasks or ()}
 
 
 def _drivers(group: _Group) -> tuple[str, ...]:

@@ -26,6 +26,12 @@ MIN_RECOVERY = 60.0
 STABLE_UPTIME = 300.0
 """If a task of a service or a system job fails after so many seconds of running, earlier failures no longer count."""
 
+REAL_RUN = 30.0
+"""A task that exits with 0 after so many seconds has done its work, as a queue worker does. That is no failure."""
+
+LONG_DELAY = 60.0
+"""A task that must wait longer than this for its restart is not starting."""
+
 
 class _Details(Struct, gc=False):
     oom_killed: str = ""
@@ -41,6 +47,8 @@ class TaskEvent(Struct, gc=False, kw_only=True, rename="pascal"):
     """On Windows, it can exceed 31 bits."""
     signal: Count = 0
     restart_reason: str = ""
+    start_delay: Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)] = 0
+    """The nanoseconds until the restart."""
     display_message: str = ""
     details: _Details | None = None
 
@@ -52,6 +60,7 @@ class FailureStreak(Struct, frozen=True, kw_only=True, gc=False):
     detail: str
     origin: Origin
     failures: int
+    """0 if the task has only ended after a real run. That still explains why it does not run."""
     first_failure: float
     """When the oldest of these failures happened that Nomad still knows."""
     last_failure: float
@@ -99,6 +108,7 @@ _SIGNS = (
     _Sign("Killing", "Template", Cause.TEMPLATE_ERROR),
     _Sign("Killing", "Vault", Cause.VAULT),
     _Sign("Setup Failure", "", Cause.SETUP),
+    _Sign("Task hook failed", "template:", Cause.TEMPLATE_ERROR),
     _Sign("Task hook failed", "", Cause.SETUP),
 )
 """The first sign that matches names the cause. A sign outranks the task's exit code, which may be only its effect."""
@@ -190,11 +200,14 @@ def _after_failure(
         last_failure=attempt.ended or 0.0,
         recovery_seconds=MIN_RECOVERY,
     )
+    delay = to_seconds(attempt.events[-1].start_delay)
+    if (cause, detail) == (Cause.EXITED, "0") and attempt.uptime >= max(REAL_RUN, delay):
+        return replace(first, failures=0)
     stable_uptime = math.inf if past.is_batch else STABLE_UPTIME
     # If each attempt has many events, the ten newest events do not always reach back to the previous failure.
     if earlier is None and follows_restart and attempt.started is not None:
         earlier = first
-    if earlier is None or attempt.uptime >= stable_uptime:
+    if earlier is None or not earlier.failures or attempt.uptime >= stable_uptime:
         return first
     return replace(
         first,
@@ -206,6 +219,9 @@ def _after_failure(
 
 def _classify(attempt: Sequence[TaskEvent]) -> tuple[Cause, str]:
     """Return why an attempt has failed, and its exit code or signal if that is the cause."""
+    # A task that runs survives the failure of a hook, such as a template's change_script.
+    if any(event.type in ("Started", "Terminated") for event in attempt):
+        attempt = [event for event in attempt if event.type != "Task hook failed" or event.fails_task]
     for sign in _SIGNS:
         if any(_shows(event, sign) for event in attempt):
             return sign.cause, ""
@@ -232,6 +248,14 @@ def missing_dependency(events: Sequence[TaskEvent]) -> str:
         return ""
     text = own_events[-1].display_message
     return next((kind for beginning, kind in _DEPENDENCIES.items() if text.startswith(beginning)), "")
+
+
+def postponed_restart(events: Sequence[TaskEvent]) -> float:
+    """Return when Nomad will restart a pending task, if it waits longer than ``LONG_DELAY``. Otherwise return 0."""
+    own_events = [event for event in events if event.type not in _GIVING_UP]
+    if not own_events or to_seconds(own_events[-1].start_delay) <= LONG_DELAY:
+        return 0.0
+    return to_seconds(own_events[-1].time + own_events[-1].start_delay)
 
 
 def was_killed(events: Sequence[TaskEvent]) -> bool:

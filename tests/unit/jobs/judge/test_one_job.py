@@ -298,15 +298,15 @@ SYSTEM_JOBS = {
     ),
     "is missing": (
         system(group(1), missing_nodes=("c2", "c3")),
-        "missing_on_node degraded: 1 running; failed and missing on c2, c3",
+        "missing_on_node degraded: 1 running; missing on c2, c3",
     ),
     "is missing during a deployment": (
         system(group(1), missing_nodes=("c2",), deployment=deployment("running")),
-        f"missing_on_node degraded: 1 running; failed and missing on c2; {DEPLOYING}",
+        f"missing_on_node degraded: 1 running; missing on c2; {DEPLOYING}",
     ),
     "has failed everywhere": (
         system(group(0), missing_nodes=("c1",)),
-        "not_running down: 0 running; failed and missing on c1",
+        "not_running down: 0 running; missing on c1",
     ),
     "has groups that run nowhere": (
         system(group(2), group(0, name="bsd"), group(0, name="mac"), has_failures=True),
@@ -342,7 +342,7 @@ SYSTEM_JOBS = {
     ),
     "has failed on a node": (
         system(group(1, troubles=(OUT_OF_MEMORY,)), missing_nodes=("c1",)),
-        "missing_on_node degraded: 1 running; failed and missing on c1; task web ran out of memory",
+        "missing_on_node degraded: 1 running; missing on c1; task web ran out of memory",
     ),
 }
 
